@@ -81,6 +81,7 @@ private struct FixedMap: ClusterMap {
     func directoryRows(of server: ConnectedServer) -> [DirectoryRow] { server.directories }
     func preferredVolumeSize(on server: ServerKey, diskType: String) -> UInt64? { nil }
     func lacksSlots(forVolumesLike info: VolumeInfo) -> Bool { false }
+    var lacksRoomForUploads: Bool { false }
     func mayAddSlots(on server: ServerKey, diskType: String) -> Bool { false }
     func isKnownHealthy(_ id: VolumeID) -> Bool { false }
     var formatBlockers: [StateFormat: String] { [:] }

@@ -219,7 +219,9 @@ package struct Executor: Sendable {
             return
         }
         while true {
-            try await environment.sleep(pause)
+            // Without a delay, the interval is never shortened; see `firstVacuum`.
+            try await settings.vacuumDelay == nil
+                ? environment.sleep(pause) : sleepWhileThereIsRoom(pause)
             pause = interval
             var ids = [VolumeID]()
             var first = VolumeID?(0)
@@ -234,6 +236,20 @@ package struct Executor: Sendable {
             _ = await vacuum(
                 ids, threshold: settings.garbageThreshold, isAutomatic: true, queueTimeout: interval
             )
+        }
+    }
+
+    /// Ends early once uploads find no room, which a vacuum may make.
+    private func sleepWhileThereIsRoom(_ pause: Duration) async throws(StepError) {
+        var left = pause
+        while left > .zero {
+            let step = min(left, SchedulerSettings.intervalWithoutRoom)
+            try await environment.sleep(step)
+            left -= step
+            let lacksRoom = try environment.withState { _, map, conditions in
+                map.lacksRoomForUploads && !conditions.isWarmingUp
+            }
+            if lacksRoom { return }
         }
     }
 

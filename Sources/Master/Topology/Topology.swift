@@ -415,6 +415,8 @@ extension Topology: ClusterMap {
         servers[server].map { UsableSpace.mayAddSlots($0, diskType) } ?? false
     }
 
+    package var lacksRoomForUploads: Bool { !failedGrowths.subjects(now: now).isEmpty }
+
     package func lacksSlots(forVolumesLike info: VolumeInfo) -> Bool {
         let layout = LayoutKey(info)
         return failedGrowths.subjects(now: now).contains(layout)

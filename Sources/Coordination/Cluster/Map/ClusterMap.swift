@@ -33,6 +33,8 @@ package protocol ClusterMap {
     func mayAddSlots(on server: ServerKey, diskType: String) -> Bool
     /// Returns whether uploads have lately needed another volume like this, and found no slot.
     func lacksSlots(forVolumesLike info: VolumeInfo) -> Bool
+    /// Whether uploads have lately needed another volume of any kind, and got none.
+    var lacksRoomForUploads: Bool { get }
 
     /// Returns the open replicas of a volume, sorted by address.
     func replicas(of id: VolumeID) -> [ObservedReplica]

@@ -120,7 +120,7 @@ package struct Balance: Sendable {
     private var isWanted = false
     /// Whether an operator has asked this leader to balance.
     fileprivate var wasRequested = false
-    private var nextComparison: Duration?
+    private var lastComparison: Duration?
     /// When to look for a move again, after all candidates were busy.
     private var nextTry = Duration.zero
     private var moved: [VolumeID: Duration] = [:]
@@ -237,11 +237,15 @@ package struct Balance: Sendable {
             isWanted = false
             diskTypes = all
         }
-        guard let interval = planner.scheduler.settings.balanceInterval else { return }
+        guard var interval = planner.scheduler.settings.balanceInterval else { return }
+        // A new disk takes no replicated uploads until moves have made room on another.
+        if map.lacksRoomForUploads {
+            interval = min(interval, SchedulerSettings.intervalWithoutRoom)
+        }
         // Delay the first comparison, because a new leader may not know every server yet.
-        let due = nextComparison ?? now + interval
-        nextComparison = due <= now ? now + interval : due
-        guard due <= now else { return }
+        let last = lastComparison ?? now
+        lastComparison = last + interval <= now ? now : last
+        guard last + interval <= now else { return }
         for type in all where !diskTypes.contains(type) {
             let shares = ServerShare.all(type, map, planner.scheduler)
             // An excess of less than one volume is not worth a move, but a small server has smaller volumes.

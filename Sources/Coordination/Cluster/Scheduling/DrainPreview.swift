@@ -87,6 +87,7 @@ struct DrainPreview<Base: ClusterMap>: ClusterMap {
     func lacksSlots(forVolumesLike info: VolumeInfo) -> Bool {
         base.lacksSlots(forVolumesLike: info)
     }
+    var lacksRoomForUploads: Bool { base.lacksRoomForUploads }
     func mayAddSlots(on server: ServerKey, diskType: String) -> Bool {
         base.mayAddSlots(on: server, diskType: diskType)
     }

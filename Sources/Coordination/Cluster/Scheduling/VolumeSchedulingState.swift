@@ -34,6 +34,9 @@ package struct SchedulerSettings: Sendable {
         self.vacuumInterval = vacuumInterval
     }
 
+    /// The time between rounds of the vacuum and of balancing while uploads find no room.
+    static let intervalWithoutRoom = Duration.seconds(15)
+
     /// The time from the election to the first periodic vacuum.
     ///
     /// The time as a follower counts, or frequent elections would leave no round at all. Without a
