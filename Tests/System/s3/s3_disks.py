@@ -4,6 +4,7 @@
     refusals     wrong setups are refused with their fix, and a lone server that is asked for two copies names the flag
     processes    the children restart, report their metrics through the parent, and end with it
     swaps        each of three disks fails or is missing, and is replaced live or during a restart
+    crowded      full disks take uploads again without a command, after a new disk and after deletes
     mirror       the last of two disks answers reads, takes writes after one command, and fills the next disk
     odd_disks    one of two disks turns read-only, and is replaced by one of another cluster and by one at another path
     conversion   an existing server turns the flag on, loses its system disk, and turns the flag off
@@ -193,11 +194,39 @@ def swaps(lab, random):
     second.shut_down(), lab.says("out of service"), objects.fill("b/", 10)
     node.terminate(), second.unmount(), second.mount_empty()
     lab.boot(node), lab.heals(), objects.verify()
+    check("a replica that is away" not in lab.run("status"), "a vacuum waits for a disk that was replaced")
 
     node.terminate(), third.unmount(), lab.boot(node), lab.says(f"no disk is mounted at {third.path}", code=1)
+    blamed = re.findall(r"without the disk of (\S+)", lab.says("without the disk of", code=1))
+    check(blamed == [str(third.directory)], f"status blames {blamed}")
     objects.verify(), objects.fill("c/", 10), node.s3.put("more")
     check(not list(third.path.iterdir()), "the server has written into the mount point")
     third.mount_empty(has_directory=False), lab.heals(), objects.verify()
+
+
+@needs_disks()
+def crowded(lab, random):
+    def fill(prefix):
+        """Uploads until the disks are full, and returns how many objects they have taken."""
+        return next(number for number in range(999) if objects.change(f"{prefix}/{number}", random.randbytes(MIB)).status != 200)
+
+    def start(count):
+        node = lab.machine([disk / "weed" for disk in disks[:count]], "-master.volumeSizeLimitMB=4")
+        node.words.remove("-volume.minFreeSpace=1MiB")
+        return lab.boot(node)
+    for disk in (disks := lab.directories(4)):
+        disk.mkdir(parents=True), run(["mount", "-t", "tmpfs", "-o", "size=100m", "tmpfs", str(disk)]), (disk / "weed").mkdir()
+        lab.cleanups.callback(run, ["umount", "--lazy", str(disk)])
+    node = start(3)
+    objects, rounds = Objects(lab, node.s3, random), iter(range(9999))
+    lab.wait("full disks", lambda: fill(next(rounds)) == 0)
+    node.terminate(), lab.masters.clear()
+    objects.s3 = start(4).s3
+    lab.wait("room through balancing", lambda: fill(next(rounds)) > 2)
+    objects.verify(), lab.wait("full disks", lambda: fill(next(rounds)) == 0)
+    for name in list(objects.contents):
+        objects.change(name, None)
+    lab.wait("room through a vacuum", lambda: fill(next(rounds)) > 10), objects.verify()
 
 
 @needs_disks()
@@ -368,4 +397,4 @@ def life(lab, random):
 
 if __name__ == "__main__":
     CAN_MOUNT = enter_private_mounts()
-    run_scenarios("s3-disks", __doc__, [refusals, processes, swaps, mirror, odd_disks, conversion, growth, late_master, life], Machines)
+    run_scenarios("s3-disks", __doc__, [refusals, processes, swaps, crowded, mirror, odd_disks, conversion, growth, late_master, life], Machines)

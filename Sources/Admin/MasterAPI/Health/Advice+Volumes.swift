@@ -53,12 +53,17 @@ extension Advice {
             for member in volume.set.awaited {
                 let id = volume.set.id
                 let url = view.url(of: member)
-                let path = view.topology.catalog.directories[member.directory]?.path ?? ""
+                let row = view.topology.catalog.directories[member.directory]
+                let path = row?.path ?? ""
                 if member.server != nil {
                     others.append((id, "on \(url) \(member.absenceText ?? "")"))
                 } else if running.contains(url) {
                     // A disk that was replaced and filled again must not look like the missing one.
-                    if volume.set.members.contains(where: { $0.server.url == url }) { continue }
+                    let isFormer =
+                        row?.replacedAt != nil && !volume.set.row.members.contains(member.directory)
+                    if isFormer || volume.set.members.contains(where: { $0.server.url == url }) {
+                        continue
+                    }
                     places["\(url) is running without the disk of \(path) that holds", default: []]
                         .append(id)
                 } else {

@@ -26,7 +26,10 @@ struct NeededTombstones {
                 return set.replica(in: directory) != nil
                     || map.absence(of: set.id, on: server.key) == .opening
             }
-            guard let row = map.catalog.directories[directory] else { return false }
+            // A disk whose place another has taken is not expected back.
+            guard let row = map.catalog.directories[directory], row.replacedAt == nil else {
+                return false
+            }
             return row.lastSeen == 0 || now < row.lastSeen + Self.limit
         }
         let site = map.catalog.site
