@@ -45,9 +45,13 @@ package struct BucketStorageState: Sendable {
 
     /// The losses that the weakest volume survives now; `nil` while the bucket has no data.
     package var protection: Protection? {
-        let all = (data + names).compactMap(\.survives)
-        guard !data.isEmpty, let first = all.first else { return nil }
-        return all.reduce(first) { Protection(weakerOf: $0, $1) }
+        guard !data.isEmpty, let all = Self.weakest(data + names) else { return nil }
+        return Protection(data: all, names: Self.weakest(names) ?? all)
+    }
+
+    private static func weakest(_ volumes: [CatalogVolume]) -> Protection? {
+        let all = volumes.compactMap(\.survives)
+        return all.first.map { all.reduce($0) { Protection(weakerOf: $0, $1) } }
     }
 
     /// The ways in which the data is stored, such as `2 copies (001)`, with their numbers of volumes.

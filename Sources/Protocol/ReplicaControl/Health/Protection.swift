@@ -79,6 +79,12 @@ package struct Protection: Sendable, Hashable, CustomStringConvertible {
         changes = Losses { min(one.changes[$0], other.changes[$0]) }
     }
 
+    /// Creates the protection of a bucket, whose changes need only its names, since data can go elsewhere.
+    package init(data: Protection, names: Protection) {
+        reads = Losses { min(data.reads[$0], names.reads[$0]) }
+        changes = Losses { min(data.reads[$0], names.changes[$0]) }
+    }
+
     /// Returns the sizes of the groups if `total` pieces are spread evenly over `count` groups.
     private static func shares(of total: Int, over count: Int) -> [Int] {
         (0..<min(count, total)).map { (total + count - 1 - $0) / count }
