@@ -402,10 +402,10 @@ def move_from(lab, peer, random):
     wanted["large"] = b"".join(parts), described
     settings = textwrap.dedent(re.search(r"```ini\n(.*?) *```", section(*MOVE), re.DOTALL)[1])
     (lab.base / "move.conf").write_text(replace_all(settings, {":9000": f":{old.port}", ":8334": f":{new.port}"}))
-    first, *rest = map(shlex.split, manual(*MOVE, "rclone"))
+    create, first, *rest = map(shlex.split, manual(*MOVE, "rclone"))
     # rclone compares sizes and whole seconds, so the overwrite must not share its second with the first put.
     time.sleep(1)
-    lab.tool(*first)
+    lab.tool(*create), new.expect(200, "HEAD", "photos"), lab.tool(*first)
 
     for name in "changed", "added":
         wanted[name] = random.randbytes(10), {"content-type": "text/x-later"}

@@ -303,7 +303,7 @@ package struct BackupRun {
             advice =
                 pruner.wasBlocked
                 ? "wait for the restore or verification that keeps old generations from being pruned"
-                : "no old generation is left to remove, so free space"
+                : "removing old generations would free nothing more, so free space"
         }
         let state = generation.finished == nil ? "unfinished" : "saved"
         return ClientFailure(
