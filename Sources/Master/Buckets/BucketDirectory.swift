@@ -11,6 +11,8 @@ struct BucketDirectory {
 
     let topology: Topology
     let isWarmingUp: Bool
+    /// The volumes that a standby only keeps, and whose buckets no longer exist for the caller.
+    var withheld: [VolumeID] = []
 
     private var table: BucketTable { topology.catalog.buckets }
 
@@ -43,13 +45,19 @@ struct BucketDirectory {
     func list() throws(BucketError) -> LeaderReply {
         try requireComplete()
         var reply = LeaderReply()
-        reply.buckets = table.all.map(\.description)
+        reply.buckets = table.all.filter { !table[$0].names.contains(where: withheld.contains) }
+            .map(\.description)
         return reply
     }
 
     /// Returns a few servers that are up, by which a gateway can test its connections.
-    func sampleServers() -> LeaderReply {
-        LeaderReply(
+    ///
+    /// A fenced site refuses, so that load balancers stop sending clients to its outdated objects.
+    func sampleServers() throws(BucketError) -> LeaderReply {
+        guard topology.catalog.site.state.role != .fenced else {
+            throw BucketError(.standby, "this site is fenced")
+        }
+        return LeaderReply(
             servers: topology.connectedServers.lazy.filter { !$0.isSilent }.prefix(3).map(\.url))
     }
 
@@ -63,7 +71,8 @@ struct BucketDirectory {
                     + "the last is the newest; delete those that you do not want with `weed volume delete`"
             )
         }
-        guard let id = volumes.names.first, expected == 0 || id == expected else {
+        guard let id = volumes.names.first, expected == 0 || id == expected, !withheld.contains(id)
+        else {
             try requireComplete()
             if volumes.names.isEmpty, !volumes.data.isEmpty {
                 throw BucketError(.failed, Self.lackOfNames(bucket))

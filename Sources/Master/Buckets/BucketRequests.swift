@@ -28,32 +28,47 @@ struct BucketRequests {
         return .json { $0.encode(reply) }
     }
 
-    private func read<R: Sendable>(_ body: (BucketDirectory) throws -> R) throws -> R {
-        try core.shared.withLock { shared in
+    /// Returns the volumes that the primary has deleted, if this is its standby and S3 clients ask.
+    ///
+    /// The deletes of a bucket's objects may never have arrived, nor the end of its public access.
+    private func withheldVolumes(from request: LeaderRequest) -> [VolumeID] {
+        guard request.isForClients, case let state = core.newestCatalog.site.state,
+            state.role == .standby
+        else { return [] }
+        return LeaderSite(core: core).note.valid(in: state).findings.deletedVolumes
+    }
+
+    private func read<R: Sendable>(
+        for request: LeaderRequest? = nil, _ body: (BucketDirectory) throws -> R
+    ) throws -> R {
+        let withheld = request.map(withheldVolumes) ?? []
+        return try core.shared.withLock { shared in
             Result {
                 guard shared.leader?.term != nil else {
                     throw BucketError(.unavailable, Refusal.lostLeadership.text)
                 }
                 return try body(
                     BucketDirectory(
-                        topology: shared.topology, isWarmingUp: shared.uploadDelay != nil))
+                        topology: shared.topology, isWarmingUp: shared.uploadDelay != nil,
+                        withheld: withheld))
             }
         }.get()
     }
 
     private func perform(_ request: LeaderRequest) async throws -> LeaderReply {
         switch (request.action, request.bucket) {
-        case (.list, _): return try read { try $0.list() }
+        case (.list, _): return try read(for: request) { try $0.list() }
         case (.report, _):
             var reply = try note(request)
             if !request.gateway.isEmpty {
                 reply.gateway = await GatewayRegistry(core).take(request)
             }
             return reply
-        case (.sample, _): return try read { $0.sampleServers() }
+        case (.sample, _): return try read { try $0.sampleServers() }
         case (.locate, _): return try read { $0.locate(request.volume) }
         case (_, nil): throw BucketError(.failed, BucketName.rule)
-        case (.find, let bucket?): return try read { try $0.find(bucket, expected: request.volume) }
+        case (.find, let bucket?):
+            return try read(for: request) { try $0.find(bucket, expected: request.volume) }
         case (.create, let bucket?), (.preview, let bucket?):
             return try await create(bucket, isPreview: request.action == .preview)
         case (.delete, let bucket?):

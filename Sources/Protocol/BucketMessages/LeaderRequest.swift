@@ -35,6 +35,8 @@ package struct LeaderRequest: Sendable {
     package var count: UInt64 = 0
     package var bytes: UInt64 = 0
     package var finding: SweepFinding?
+    /// Whether the answer is for S3 clients, and not for a command, which also sees what a mirror keeps.
+    package var isForClients = false
     package var gateway = ""
     /// Whether the `gateway` runs on earlier keys or certificates, because its files are invalid.
     package var hasFailedReload = false
@@ -55,6 +57,7 @@ package struct LeaderRequest: Sendable {
         count = UInt64(UInt16(parameters("count")) ?? 1)
         bytes = UInt64(UInt32(parameters("bytes")) ?? 0)
         finding = SweepFinding(rawValue: parameters("finding"))
+        isForClients = parameters("forClients") == "true"
         gateway = parameters("gateway")
         hasFailedReload = parameters("failedReload") == "true"
         details = parameters("details")
@@ -69,6 +72,7 @@ package struct LeaderRequest: Sendable {
         return "\(HostRequest.path)?action=\(action.rawValue)&bucket=\(bucket?.description ?? "")"
             + "&volume=\(volume)&count=\(count)&bytes=\(bytes)"
             + (finding.map { "&finding=\($0.rawValue)" } ?? "")
+            + (isForClients ? "&forClients=true" : "")
             + (hasFailedReload ? "&failedReload=true" : "")
             + parameter("gateway", gateway) + parameter("details", details)
     }

@@ -26,6 +26,8 @@ package final class ClusterLink: Sendable {
     private let masters: ClusterClient
     private let access: AccessControl
     private let neighbor: Neighbor?
+    /// Whether the link is a gateway's, and not a command's.
+    private let servesClients: Bool
     private let clock = Stopwatch()
     /// The volume servers that could not be reached, or have refused a request, since the last report.
     private let suspects = Mutex<Set<String>>([])
@@ -33,7 +35,8 @@ package final class ClusterLink: Sendable {
     private let generator = Mutex(SeededGenerator(seed: .random(in: .min ... .max)))
 
     package init(
-        masters: MasterList, loops: Loops, access: AccessControl, neighbor: Neighbor? = nil
+        masters: MasterList, loops: Loops, access: AccessControl, servesClients: Bool = false,
+        neighbor: Neighbor? = nil
     ) {
         var limits = HTTPClient.Limits()
         limits.collected = HostRequest.byteLimit
@@ -42,6 +45,7 @@ package final class ClusterLink: Sendable {
         self.masters = .lasting(masters: masters, http: http, loops: loops)
         self.access = access
         self.neighbor = neighbor
+        self.servesClients = servesClients
     }
 
     package func on(_ loop: Loop) -> OnLoop { OnLoop(link: self, loop: loop) }
@@ -101,6 +105,8 @@ extension ClusterLink.OnLoop {
 
 extension ClusterLink.OnLoop: BucketEnvironment {
     package func ask(_ request: LeaderRequest) async throws(BucketError) -> LeaderReply {
+        var request = request
+        request.isForClients = link.servesClients
         let response: ClusterClient.Response
         let master: String
         do {

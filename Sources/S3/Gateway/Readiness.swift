@@ -7,7 +7,7 @@ import Sockets
 ///
 /// The gateway is ready if it reaches the leader and a volume server, or a current replica of some
 /// bucket's names. So a machine that is cut off is not ready, whereas the loss of the masters, which
-/// stops no read, takes out no gateway.
+/// stops no read, takes out no gateway. The gateways of a mirror's fenced site are not ready either.
 final class Readiness: Sendable {
     /// How long a check may take.
     private static let timeout = Duration.seconds(2)
@@ -42,8 +42,12 @@ final class Readiness: Sendable {
     private func reachesCluster(_ cluster: ClusterLink.OnLoop) async -> Bool {
         let (successes, feed) = AsyncStream.makeStream(of: Void.self)
         _ = cluster.loop.spawn {
-            for server in (try? await cluster.ask(LeaderRequest(.sample)))?.servers ?? [] {
-                cluster.spawn { if await cluster.failure(of: server) == nil { feed.yield() } }
+            do throws(BucketError) {
+                for server in try await cluster.ask(LeaderRequest(.sample)).servers {
+                    cluster.spawn { if await cluster.failure(of: server) == nil { feed.yield() } }
+                }
+            } catch {
+                if error.kind == .standby { feed.finish() }
             }
         }
         let reads = cluster.loop.spawn { [cache] in

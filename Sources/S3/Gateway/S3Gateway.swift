@@ -164,7 +164,8 @@ package final class S3Gateway: RequestHandler {
                 return S3Response()
             }
             throw S3Error(
-                .serviceUnavailable, "this gateway reaches neither the leader nor a current replica"
+                .serviceUnavailable,
+                "this gateway reaches neither the leader nor a current replica, or its site is fenced"
             )
         }
         let call = context.call

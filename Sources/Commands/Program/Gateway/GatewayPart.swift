@@ -31,7 +31,7 @@ struct GatewayPart: Sendable {
         let logger = context.logger
         let link = ClusterLink(
             masters: masters, loops: context.loops, access: process.access.control,
-            neighbor: neighbor)
+            servesClients: true, neighbor: neighbor)
         let cache = BucketCache(settings.buckets)
         let keys = try settings.read(flags.config)
         let pair = try [settings.read(flags.certificate), settings.read(flags.key)]
