@@ -4,6 +4,7 @@
     standby    a standby serves reads, refuses changes, and protects names as a primary would
     recreated  a bucket is deleted and created again, while the standby still keeps the first
     takeover   a forced takeover and the way back, by the printed commands alone
+    rewound    a former standby undoes an overwrite on request
     rivals     both sites have created a bucket of one name
     refill     the primary loses its only disk, and takes its bucket from the standby
     snapshot   a primary is put back whole, and assigns the keys of the standby's objects again
@@ -24,6 +25,7 @@ import shutil
 import subprocess
 import sys
 import time
+from datetime import UTC, datetime
 from pathlib import Path
 
 sys.dont_write_bytecode = True
@@ -132,7 +134,9 @@ def recreated(lab, random):
     primary.expect(204, "DELETE", "pics")
     lab.start_process()
     lab.await_sync(lab.b)
-    holds(reader, "pics", {"old": b"old"})
+    lab.wait("the end of the bucket", lambda: reader.expect("NoSuchBucket", "GET", "pics/old"))
+    check(not reader.expect(200, "GET", "").all("Buckets", "Bucket", "Name"), "the standby lists the deleted bucket")
+    check(json.loads(lab.b.run("bucket info -o=json pics"))["objects"] == 1, "the standby has not kept the object")
     primary.put("pics")
     objects = store(primary, "pics", {"new": random.randbytes(1000)})
     lab.await_sync(lab.b)
@@ -191,6 +195,8 @@ def takeover(lab, random):
     for node in a.masters + a.servers:
         node.start()
     lab.start_process()
+    lab.wait("the fence", lambda: "role: fenced" in a.run("mirror status", code=None))
+    lab.wait("the fenced site's refusal", lambda: S3(old.port, key=None).expect("ServiceUnavailable", "GET", "readyz"))
     output = lab.come_back(says="1 object saved in conflicts/")
     check("bucket pics keeps the primary's policy" in output, f"the lost setting is not named: {output}")
     check((lab.base / "resolved/conflicts/pics/both").read_bytes() == loser, "the losing object is not saved")
@@ -204,6 +210,18 @@ def takeover(lab, random):
     lab.await_sync(a)
     for s3 in new, old:
         holds(s3, "pics", objects), holds(s3, "docs", docs), holds(s3, "fresh", fresh)
+
+
+def rewound(lab, _):
+    primary, reader = lab.begin()
+    store(primary, "pics", {"a": b"good"}), lab.await_sync(lab.b)
+    time.sleep(0.1)
+    to = datetime.now(UTC).strftime("-to=%Y-%m-%dT%H:%M:%S.%f")[:-3] + "Z"
+    store(primary, "pics", {"a": b"spoiled"}), lab.await_sync(lab.b)
+    lab.b.run("mirror promote")
+    lab.b.run("bucket rewind pics", to, code=1, says="add -approximate")
+    lab.b.run("bucket rewind -approximate pics", to, says="1 restored")
+    holds(reader, "pics", {"a": b"good"})
 
 
 def rivals(lab, _):
@@ -395,4 +413,4 @@ def clients(lab, random):
 
 
 if __name__ == "__main__":
-    run_scenarios("s3_mirror", __doc__, [standby, recreated, takeover, rivals, refill, snapshot, displaced, disputed, seeded, revived, clients], GatewaySites)
+    run_scenarios("s3_mirror", __doc__, [standby, recreated, takeover, rewound, rivals, refill, snapshot, displaced, disputed, seeded, revived, clients], GatewaySites)

@@ -28,7 +28,7 @@ struct BucketRewindCommand: Previewable, Sendable {
     private let to: TypedTime?
     private let within: PeriodWithUnit?
     private let prefix, object: String?
-    private let isForced: Bool
+    private let isForced, isApproximate: Bool
     private let admin: AdminFlags
     private let name: String
 
@@ -54,6 +54,11 @@ struct BucketRewindCommand: Previewable, Sendable {
         }
         isForced = flags.commandLineOnly {
             $0.isOn("force", "Begin even if the disks seem to lack the room.")
+        }
+        isApproximate = flags.commandLineOnly {
+            $0.isOn(
+                "approximate",
+                "Accept the versions that this site had then, although it was a standby or behind.")
         }
         admin = AdminFlags(flags, isDestructive: true)
         name = flags.argument("bucket", "The bucket's name.")
@@ -126,7 +131,8 @@ struct BucketRewindCommand: Previewable, Sendable {
             period.lowerBound > history.created
             ? "from \(Moment(notAfter: period.lowerBound - 1)) " : ""
         return "the replicas that answer were behind, were a standby or had a wrong clock "
-            + "\(start)until \(end); give a time outside that period, or restore a backup"
+            + "\(start)until \(end); give a time outside that period, or add -approximate for the "
+            + "versions that they had then, which can be older"
     }
 
     /// Throws if the restored bytes would fill a disk, where a vacuum could drop those yet to be restored.
@@ -153,7 +159,8 @@ struct BucketRewindCommand: Previewable, Sendable {
         let isOverQuota = storage?.report?.collections?.first?.overQuota == true
         return try BucketSession(admin).run(in: name) { bucket in
             let ownClock = WallClock.nanoseconds
-            let history = try await BucketHistory(of: bucket)
+            var history = try await BucketHistory(of: bucket)
+            if isApproximate { history.ignoreGaps() }
             let rewind = try prepare(history, ownClock: ownClock)
             let plan = try await rewind.run(isDryRun: true) { if isDryRun { report($0, $1) } }
             Terminal.error(

@@ -19,7 +19,7 @@ package struct BucketHistory: Sendable {
 
     let bucket: BucketHandle
     let limits: Limits
-    let members: [MemberHistory]
+    private(set) var members: [MemberHistory]
     /// Why the other members could not be read.
     package let failures: [BucketError]
 
@@ -57,6 +57,13 @@ package struct BucketHistory: Sendable {
         }
         self.members = members
         self.failures = failures
+    }
+
+    /// Takes the members' records for the whole history, so that a rewind finds what they had at a time.
+    ///
+    /// Within a gap, that can be older than what clients had stored.
+    package mutating func ignoreGaps() {
+        for index in members.indices { members[index].forgetGaps() }
     }
 
     /// When the reading began, by the earliest clock, so that no later change is dated before it.

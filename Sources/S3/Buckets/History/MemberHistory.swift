@@ -63,6 +63,8 @@ struct MemberHistory: Sendable {
         if start < end { gaps.append(start..<end) }
     }
 
+    mutating func forgetGaps() { gaps = [] }
+
     func covers(_ time: UInt64) -> Bool {
         time >= beginning && !gaps.contains { $0.contains(time) }
     }
