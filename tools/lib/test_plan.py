@@ -219,7 +219,7 @@ def full() -> list[Step]:
             "s3-status": "Tests/System/s3/s3_status.py --only logs,missing,given_up,key_file,twins,conditions,pages",
             "s3-console": "Tests/System/s3/s3_console.py --only brief,origin",
             "s3-admin": "Tests/System/s3/s3_admin.py --only key_file,hints,generations,one_line",
-            "s3-rewind": "Tests/System/s3/s3_rewind.py --only objects,losses,stored",
+            "s3-rewind": "Tests/System/s3/s3_rewind.py --only objects,losses,damaged,stored",
         }),
     ]
 

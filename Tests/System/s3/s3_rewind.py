@@ -4,6 +4,7 @@
     disaster   on three machines, a job overwrites or deletes a tree and a restic repository; servers restart and vacuum, and both come back
     objects    content, metadata and parts return for an object, a prefix and a bucket; a rewind is repeated, resumed and rewound
     losses     vacuumed data is named, and a time before a vacuum of the names is refused
+    damaged    a damaged record leaves earlier versions in doubt, which -approximate accepts
     times      the ways to write a time
     room       a rewind that would fill the disk is refused
     stored     the marks in a stored names volume, and a vacuum by a release without marks
@@ -201,6 +202,26 @@ def losses(lab, _):
     s3.put("pics/b", b"junk")
     earliest = re.search(r"history before (\S+);", lab.run("bucket rewind", before, "pics", code=1, says="nothing was changed"))[1]
     check(lab.rewind(f"-to={earliest}", "pics") == {"b": "restored"} and s3.get("pics/b") == b"b", "the offered time does not work")
+    s3.expect(204, "DELETE", "pics/a"), lab.vacuum("s3names_"), s3.expect(204, "DELETE", "pics/b")
+    check("1 restored" in lab.run("bucket undelete -within=1h pics", code=1, says="a vacuum has dropped"), "the later delete is not undone")
+    lab.run("bucket undelete -within=1h -object=b pics", says="0 restored")
+
+
+def damaged(lab, _):
+    s3 = lab.begin()
+    s3.put("pics/a", b"good"), s3.put("pics/tmp"), s3.expect(204, "DELETE", "pics/tmp")
+    (server := lab.servers[0]).terminate()
+    (path,) = server.directory.glob("s3names_pics*.dat")
+    data = bytearray(path.read_bytes())
+    # This bit is in the size of the deleted record, which comes 12 bytes after its cookie.
+    data[data.rindex(b"s3nm", 0, data.index(b"\0\3tmp")) + 14] ^= 4
+    path.write_bytes(data), server.start(), lab.healthy()
+    before = moment()
+    lab.wait("a put", lambda: s3.put("pics/a", b"junk"))
+    lab.run("bucket rewind", before, "pics", code=1, says="-approximate restores")
+    lab.run("bucket rewind -approximate", before, "pics", code=1, says="1 restored")
+    check(s3.get("pics/a") == b"good", "the readable version is not back")
+    lab.run("bucket undelete -within=1h pics", code=1, says="damage may hide")
 
 
 def times(lab, _):
@@ -303,4 +324,4 @@ def stored(lab, _):
 
 if __name__ == "__main__":
     CAN_MOUNT = enter_private_mounts()
-    run_scenarios("s3-rewind", __doc__, [disaster, objects, losses, times, room, stored], Lab)
+    run_scenarios("s3-rewind", __doc__, [disaster, objects, losses, damaged, times, room, stored], Lab)

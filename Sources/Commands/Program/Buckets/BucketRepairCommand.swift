@@ -37,7 +37,8 @@ struct BucketRepairCommand: Previewable, Sendable {
               weed bucket undelete -within=2h -prefix=2026/ photos
 
             An object can return until a vacuum drops its name or its data. A newer object of the same name \
-            stays. The bytes are stored anew, so the bucket needs room for them.
+            stays. The bytes are stored anew, so the bucket needs room for them. The exit code is 1 if an \
+            object may have been deleted in that time, and cannot return.
             """,
         DryRun.option { flags in
             BucketRepairCommand(
@@ -70,26 +71,45 @@ struct BucketRepairCommand: Previewable, Sendable {
         try ObjectFlags.check(prefix: prefix.isEmpty ? nil : prefix, object: object)
     }
 
-    /// Returns the number of objects that were checked, if all were.
-    private func perform(isDryRun: Bool, report: @escaping BucketRepair.Report) throws -> Int? {
+    /// Returns the number of objects that were checked, if all were, or why an undelete may have missed some.
+    private func perform(isDryRun: Bool, report: @escaping BucketRepair.Report) throws -> (
+        checked: Int?, doubt: String?
+    ) {
         try BucketSession(admin).run(in: name) { bucket in
             let repair = BucketRepair(bucket, isDryRun: isDryRun, report: report)
             switch task {
             case .check(let removesLost):
-                return try await repair.checkAndReport(removesLost: removesLost)
+                return (try await repair.checkAndReport(removesLost: removesLost), nil)
             case .undelete(let prefix, let object, let within):
                 let now = UInt64(WallClock.seconds)
+                let since = now - min(now, within?.seconds ?? 0)
                 try await repair.undelete(
-                    prefix: Array((object ?? prefix).utf8), isExact: object != nil,
-                    since: now - min(now, within?.seconds ?? 0))
-                return nil
+                    prefix: Array((object ?? prefix).utf8), isExact: object != nil, since: since)
+                if let object, try await BucketObject(Array(object.utf8), in: bucket).find() != nil
+                {
+                    return (nil, nil)
+                }
+                // Servers of release 0.6 have no history.
+                let history = try? await BucketHistory(of: bucket)
+                return (nil, history.flatMap { Self.doubt(about: $0, since: since) })
             }
         }
     }
 
+    /// Says why the names that were deleted since a Unix second may not all be known.
+    private static func doubt(about history: BucketHistory, since: UInt64) -> String? {
+        guard history.beginning <= since * 1_000_000_000 else {
+            return
+                "a vacuum has dropped the bucket's history before \(Moment(notBefore: history.beginning)), "
+                + "so only a backup has the objects that were deleted earlier"
+        }
+        return history.hasDamage
+            ? "damage may hide deleted objects, which only a backup then has" : nil
+    }
+
     func preview(_ preview: Preview) throws {
         let hasDamage = Mutex(false)
-        _ = try perform(isDryRun: true) { name, outcome in
+        let (_, doubt) = try perform(isDryRun: true) { name, outcome in
             if name == nil { hasDamage.withLock { $0 = true } }
             preview.add(ObjectSelection.quoted(name)) {
                 guard outcome != .lost else { throw CommandFailure("is lost") }
@@ -97,6 +117,7 @@ struct BucketRepairCommand: Previewable, Sendable {
             }
         }
         if hasDamage.withLock({ $0 }) { Terminal.error("weed: \(Self.unchecked)") }
+        if let doubt { Terminal.error("weed: \(doubt)") }
     }
 
     private static let unchecked =
@@ -107,7 +128,7 @@ struct BucketRepairCommand: Previewable, Sendable {
         let isJSON = admin.format == .json
         if isJSON { Terminal.out("[") }
         defer { if isJSON { Terminal.out("]") } }
-        let checked = try perform(isDryRun: false) { name, outcome in
+        let (checked, doubt) = try perform(isDryRun: false) { name, outcome in
             var json = JSONWriter()
             json.object {
                 if let name { $0.field("name", String(decoding: name, as: UTF8.self)) }
@@ -124,9 +145,12 @@ struct BucketRepairCommand: Previewable, Sendable {
         Terminal.error(
             "weed: " + (checked.map { "\($0) checked, \(found[.removed] ?? 0) removed, " } ?? "")
                 + "\(found[.restored] ?? 0) restored")
-        guard let lost = found[.lost].map({ Quantity.count($0, "object") }) else { return }
-        guard case .check = task else {
-            throw CommandFailure("the data of \(lost) has been vacuumed or lost")
+        let lost = found[.lost].map { Quantity.count($0, "object") }
+        guard case .check = task, let lost else {
+            let problems = [lost.map { "the data of \($0) has been vacuumed or lost" }, doubt]
+                .compactMap(\.self)
+            guard problems.isEmpty else { throw CommandFailure(problems.joined(separator: "; ")) }
+            return
         }
         if checked == nil { Terminal.error("weed: \(Self.unchecked)") }
         throw CommandFailure(

@@ -58,7 +58,8 @@ struct BucketRewindCommand: Previewable, Sendable {
         isApproximate = flags.commandLineOnly {
             $0.isOn(
                 "approximate",
-                "Accept the versions that this site had then, although it was a standby or behind.")
+                "Accept versions that may be too old, because the site was a standby or has damage."
+            )
         }
         admin = AdminFlags(flags, isDestructive: true)
         name = flags.argument("bucket", "The bucket's name.")
@@ -160,13 +161,18 @@ struct BucketRewindCommand: Previewable, Sendable {
         return try BucketSession(admin).run(in: name) { bucket in
             let ownClock = WallClock.nanoseconds
             var history = try await BucketHistory(of: bucket)
-            if isApproximate { history.ignoreGaps() }
+            if isApproximate { history.approximate() }
             let rewind = try prepare(history, ownClock: ownClock)
             let plan = try await rewind.run(isDryRun: true) { if isDryRun { report($0, $1) } }
             Terminal.error(
                 "weed: \(Quantity.count(plan.restored, "object")) to restore, with "
                     + "\(Quantity.size(plan.bytes)) to store; \(plan.newer) created since, and left alone"
             )
+            if history.hasDamage, !isApproximate, plan.lost > 0 {
+                Terminal.error(
+                    "weed: damage may hide later versions; -approximate restores the last readable ones"
+                )
+            }
             if let object, plan.restored + plan.lost == 0,
                 try await BucketObject(Array(object.utf8), in: bucket).find() == nil
             {

@@ -20,6 +20,7 @@ package struct BucketHistory: Sendable {
     let bucket: BucketHandle
     let limits: Limits
     private(set) var members: [MemberHistory]
+    private(set) var isApproximate = false
     /// Why the other members could not be read.
     package let failures: [BucketError]
 
@@ -61,13 +62,17 @@ package struct BucketHistory: Sendable {
 
     /// Takes the members' records for the whole history, so that a rewind finds what they had at a time.
     ///
-    /// Within a gap, that can be older than what clients had stored.
-    package mutating func ignoreGaps() {
+    /// Within a gap, or before damage, that can be older than what clients had stored.
+    package mutating func approximate() {
+        isApproximate = true
         for index in members.indices { members[index].forgetGaps() }
     }
 
     /// When the reading began, by the earliest clock, so that no later change is dated before it.
     package var now: UInt64 { members.map(\.now).min() ?? 0 }
+
+    /// Whether every member has damage, which may hide a change.
+    package var hasDamage: Bool { members.allSatisfy(\.hasDamage) }
 
     /// When the bucket was created.
     package var created: UInt64 { members.compactMap(\.created).min() ?? 0 }

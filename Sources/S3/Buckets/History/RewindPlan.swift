@@ -29,6 +29,7 @@ struct RewindPlan {
 
     private let witnesses: [MemberHistory]
     private let time: UInt64
+    private let isApproximate: Bool
     private let prefix: [UInt8]
     private var table: KeyTable<Row>
     /// The offset of the last damage that may hide a change up to the time; only a sole witness has any.
@@ -43,6 +44,7 @@ struct RewindPlan {
     {
         witnesses = try history.witnesses(at: time)
         self.time = time
+        isApproximate = history.isApproximate
         self.prefix = prefix
         table = KeyTable(keys, limit: history.limits.names)
     }
@@ -66,7 +68,7 @@ struct RewindPlan {
         case .version, .damagedVersion, .delete: break
         case .damage:
             mayMissNames = true
-            if entry.time <= time { doubtfulEnd = entry.offset }
+            if entry.time <= time, !isApproximate { doubtfulEnd = entry.offset }
             return
         case .gapBegins, .gapEnds, .complete: return
         }
