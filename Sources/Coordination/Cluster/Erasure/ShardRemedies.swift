@@ -51,7 +51,8 @@ struct ShardRemedies<Map: ClusterMap> {
     private func forMisplacedShards() -> JobRequest? {
         let shards = ShardPlanner(planner: planner, set: set)
         // The leader moves the shards by itself, unless no placement fits their ratio.
-        guard volume.job == nil, set.isWhole,
+        // Either command is refused until other issues are resolved, such as a replica that differs.
+        guard volume.job == nil, set.isWhole, (try? planner.requireCompactable(set)) != nil,
             let base = set.shardSets.first(where: { $0.isComplete && cannotSpread($0, shards) })
         else { return nil }
         guard let ratio = shards.fittingRatio(bytes: base.encoding.baseSize),
