@@ -10,6 +10,7 @@
     conversion   an existing server turns the flag on, loses its system disk, and turns the flag off
     growth       encoded and replicated data spreads over machines that join
     late_master  `weed volume` creates no directory that a master which starts with it remembers
+    stored       the machine of release 0.7 starts, and knows which of its disks is missing
     life         restic and rclone write while four disks fail in turn, data is encoded, and two machines join
 
 The binary is WEED_BINARY. The servers use free ports on loopback, and the disks are in a mount namespace of this script's own.
@@ -31,7 +32,7 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
-import search_path  # noqa: F401
+from search_path import ROOT
 from cells import Fault, check, run
 from harness import LOOPBACK, claim_port
 from ledger import follow, follow_in_shell, printed_commands
@@ -45,6 +46,7 @@ from skips import skip
 PAGE = "operations/disks.md"
 # Every wait for a missing disk that these checks rule out is longer than this.
 PROMPT_SECONDS = 45
+FIXTURE_ROOT = Path("/run/weed-fixture")
 
 
 def needs_disks(*programs):
@@ -82,6 +84,17 @@ class Machines(Site):
                      "-s3", f"-s3.port={s3_port}", f"-s3.config={self.base}/s3.json", *flags], self.base / name, port)
         node.s3, node.volume_port = S3(s3_port), volume_port
         self.nodes.append(node), self.masters.append(node)
+        return node
+
+    def fixture_machine(self):
+        """Returns the server of Tests/Fixtures/release-0.7, on empty file systems at its paths."""
+        disks = [FIXTURE_ROOT / f"disk{number}" for number in range(3)]
+        for path in FIXTURE_ROOT, *disks:
+            path.mkdir(exist_ok=True), run(["mount", "-t", "tmpfs", "tmpfs", str(path)]), (path / "weed").mkdir()
+        (FIXTURE_ROOT / "weed").rmdir()
+        self.cleanups.callback(run, ["umount", "--lazy", str(FIXTURE_ROOT)])
+        node = self.machine([disk / "weed" for disk in disks])
+        node.words[node.words.index(f"-master.dir={self.base / 'one'}")] = f"-master.dir={FIXTURE_ROOT}/master"
         return node
 
     def boot(self, node):
@@ -343,6 +356,20 @@ def late_master(lab, _):
     check("is missing, and held volumes" in server.log() and not server.directory.exists(), f"the directory was created: {server.log()}")
 
 
+@needs_disks()
+def stored(lab, _):
+    node = lab.fixture_machine()
+    # The fixture is old by now, so a vacuum would drop the earlier version, and a repair would not wait for the disk.
+    node.words += ["-master.vacuumIntervalSeconds=0", "-master.repairAfterSeconds=0"]
+    run(["tar", "-xzf", str(ROOT / "Tests/Fixtures/release-0.7/store.tar.gz"), "-C", str(FIXTURE_ROOT)])
+    (aside := FIXTURE_ROOT / "aside").mkdir()
+    run(["mount", "--move", str(FIXTURE_ROOT / "disk2"), str(aside)])
+    lab.boot(node), lab.says(f"no disk is mounted at {FIXTURE_ROOT}/disk2", code=1)
+    run(["mount", "--move", str(aside), str(FIXTURE_ROOT / "disk2")]), lab.heals()
+    check(node.s3.get("pics/a") == b"second" and b"shop" in node.s3.get("pics/a", query={"tagging": ""}), "the object has changed")
+    check(lab.run("bucket history pics a").count("restorable") == 1, "the earlier version is gone")
+
+
 @needs_disks("restic", "rclone")
 def life(lab, random):
     disks = lab.disks(4)
@@ -397,4 +424,4 @@ def life(lab, random):
 
 if __name__ == "__main__":
     CAN_MOUNT = enter_private_mounts()
-    run_scenarios("s3-disks", __doc__, [refusals, processes, swaps, crowded, mirror, odd_disks, conversion, growth, late_master, life], Machines)
+    run_scenarios("s3-disks", __doc__, [refusals, processes, swaps, crowded, mirror, odd_disks, conversion, growth, late_master, stored, life], Machines)
