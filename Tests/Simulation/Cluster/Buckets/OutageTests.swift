@@ -45,7 +45,8 @@ private let masters = Array(Network.firstMaster..<Network.nodes)
         BucketScript.play(catching: isCutOff ? [] : [.memberWithoutPromise]) { run in
             let answers = Box(0)
             try run.deleteBesideReader {
-                try isCutOff ? run.separateFirst(from: [1, 2] + masters) : run.excludeFirstUnheard()
+                guard isCutOff else { return try run.excludeFirstUnheard() }
+                run.separateFirst(from: [1, 2] + masters)
             } reading: {
                 let server = run.world.machines[0].server
                 if $0.getAtOnce(name, beside: server) { answers.value += 1 }
