@@ -322,7 +322,7 @@ def one_closed(lab, random):
     lab.run("drain -stop", third.address), lab.healthy()
 
     take_all_space(disk)
-    lab.wait("a put beside the full disk", lambda: s3.put("drained/b", random.randbytes(MIB)))
+    s3.put("drained/b", random.randbytes(MIB))
     objects.fill("b/", 10), s3.put("more"), s3.put("more/a", b"a")
     lab.wait("the warning", lambda: lab.run("status", code=1, says="files with only two copies"))
     run(["mount", "-o", "remount,size=1g", str(disk)])

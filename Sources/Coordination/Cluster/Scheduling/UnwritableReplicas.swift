@@ -7,17 +7,19 @@ import ReplicaControl
 /// Such a member is treated like one on a stopped server: it is excluded when a change needs that,
 /// and replaced after the repair delay. A volume without changes keeps its protection meanwhile.
 struct UnwritableReplicas<Map: ClusterMap> {
-    /// How long a member stays in any case, so that uploads which were under way cost no replica.
-    private static var graceTime: Duration { .seconds(3) }
-
     let planner: Planner<Map>
     let set: ReplicaSet
+
+    /// How long a member stays in any case, so that uploads which were under way cost no replica.
+    ///
+    /// A bucket's names need no such time, because a disk that is only low on space takes their records.
+    private var graceTime: Duration { self.set.kind.holdsNames ? .zero : .seconds(3) }
 
     private var now: Duration { planner.conditions.now }
 
     /// Returns the members to leave out of the epoch that a failed change has asked for.
     func exclusions(_ note: VolumeSchedulingState) -> [DirectoryID] {
-        guard let since = note.unwritableSince, now >= since + Self.graceTime,
+        guard let since = note.unwritableSince, now >= since + graceTime,
             set.row.mode == .epochs, set.members.contains(where: { $0.status?.phase == .suspended })
         else { return [] }
         let others = set.responsive.filter { !$0.isUnwritable }

@@ -35,9 +35,14 @@ struct ContentChoice {
         let hasFailed = try job.environment.withState { scheduler, _, _ in
             scheduler.notes[set.id]?.errors[.reconfigure] != nil
         }
-        // Prefer a read-only witness, so that a write it refused is undone on the others.
-        if !hasFailed, candidates.contains(where: \.replica.info.isReadOnly) {
-            candidates.removeAll { !$0.replica.info.isReadOnly }
+        // A read-only witness that stays is preferred, so that a write it refused is undone on the
+        // others. If it leaves, the write must remain, because its coordinator is about to repeat it.
+        let readOnly = candidates.filter(\.replica.info.isReadOnly)
+        let staying = readOnly.filter { !change.drop.contains($0.directory) }
+        if !hasFailed, !staying.isEmpty {
+            candidates = staying
+        } else if !hasFailed, readOnly.count < candidates.count {
+            candidates.removeAll(where: \.replica.info.isReadOnly)
         }
         // A change may have failed for lack of room on one member. With another's content, that member
         // is excluded, instead of failing every retry.
