@@ -241,15 +241,14 @@ package struct Executor: Sendable {
 
     /// Ends early once uploads find no room, which a vacuum may make.
     private func sleepWhileThereIsRoom(_ pause: Duration) async throws(StepError) {
+        let end = try environment.withState { _, _, conditions in conditions.now + pause }
         var left = pause
         while left > .zero {
-            let step = min(left, SchedulerSettings.intervalWithoutRoom)
-            try await environment.sleep(step)
-            left -= step
-            let lacksRoom = try environment.withState { _, map, conditions in
-                map.lacksRoomForUploads && !conditions.isWarmingUp
+            try await environment.sleep(min(left, SchedulerSettings.intervalWithoutRoom))
+            // A sleep can last much longer than asked, so only the clock tells what is left.
+            left = try environment.withState { _, map, conditions in
+                map.lacksRoomForUploads && !conditions.isWarmingUp ? .zero : end - conditions.now
             }
-            if lacksRoom { return }
         }
     }
 
