@@ -343,6 +343,11 @@ struct DirectorySpace: Sendable {
         return (Reading(status: status, floor: least, isSound: isSound), flips)
     }
 
+    /// Makes one call to a directory's disk, so that its monitor can notice a stall; blocks.
+    func touch(_ number: Int) {
+        _ = try? workers[number].disk.space(at: configuration.directories[number].path)
+    }
+
     /// Returns `false` if a directory's path leads to another file system than at startup; blocks.
     func isMounted(_ number: Int) -> Bool {
         let path = configuration.directories[number].path

@@ -71,8 +71,13 @@ extension VolumeStore {
         // These volumes may need a checkpoint, or may have preallocated space to trim.
         var unsettled: Set<VolumeID> = []
         while true {
-            _ = closing.wait(.milliseconds(pause))
-            guard !table.state.withLock({ $0.isClosed }) else { return }
+            guard !closing.wait(.milliseconds(pause)), !table.hasEnded.load(ordering: .relaxed)
+            else { return }
+            guard !table.state.withLock({ $0.isClosed }) else {
+                // Closing begins with work that no monitor times, and must still notice a stall.
+                space.touch(number)
+                continue
+            }
             if case .interval(let milliseconds) = configuration.sync,
                 .now - lastSync > .milliseconds(milliseconds - pause / 2)
             {
