@@ -8,7 +8,7 @@ enum BucketCommands {
         commands: [
             BucketListCommand.command, BucketInfoCommand.command, BucketSetCommand.create,
             BucketSetCommand.set, BucketDeleteCommand.command,
-            BucketRepairCommand.check, BucketRepairCommand.undelete, SweepCommand.command,
+            BucketCheckCommand.command, BucketUndeleteCommand.command, SweepCommand.command,
             BucketRewindCommand.command, BucketHistoryCommand.command,
         ],
         absent: [

@@ -52,7 +52,8 @@ package struct BucketHistory: Sendable {
                 ?? BucketError(.unavailable, "no server has volume \(bucket.id): see `weed status`")
             guard failure.kind != .failed else {
                 throw BucketError(
-                    .failed, "no server can send the history, which release 0.6 lacks: \(failure)")
+                    .oldServer,
+                    "no server can send the history, which release 0.6 lacks: \(failure)")
             }
             try await retries.pause(after: failure)
         }
