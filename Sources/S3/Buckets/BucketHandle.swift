@@ -62,6 +62,19 @@ package final class BucketHandle: Sendable {
         return (reply.names, reply.isTruncated)
     }
 
+    /// Visits the pages of a listing without a delimiter, until `visit` returns `false`.
+    func listAll(_ query: ListQuery, _ visit: ([ListedName]) async throws -> Bool) async throws {
+        var query = query
+        while true {
+            let page = try await list(query)
+            guard try await visit(page.names), page.isTruncated, let last = page.names.last else {
+                return
+            }
+            query.after = last.name
+            query.afterUpload = last.summary?.upload
+        }
+    }
+
     /// Has a member of the names volume, or of a `data` volume, serve a request.
     ///
     /// Each round tries the known servers, and then asks the leader whether the volume has moved.

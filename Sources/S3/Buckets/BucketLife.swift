@@ -41,9 +41,10 @@ package struct BucketLife {
     /// Counts the objects and their bytes, by a listing of all.
     package func usage() async throws -> (objects: Int, bytes: UInt64) {
         var usage = (objects: 0, bytes: UInt64(0))
-        try await listAll(uploads: false) { names in
+        try await bucket.listAll(ListQuery()) { names in
             usage.objects += names.count
             usage.bytes += names.reduce(0) { $0 + ($1.summary?.size ?? 0) }
+            return true
         }
         return usage
     }
@@ -51,20 +52,13 @@ package struct BucketLife {
     /// Counts the incomplete multipart uploads.
     package func uploadCount() async throws -> Int {
         var count = 0
-        try await listAll(uploads: true) { count += $0.count }
-        return count
-    }
-
-    private func listAll(uploads: Bool, _ visit: ([ListedName]) -> Void) async throws {
         var query = ListQuery()
-        query.listsUploads = uploads
-        while true {
-            let page = try await bucket.list(query)
-            visit(page.names)
-            guard page.isTruncated, let last = page.names.last else { return }
-            query.after = last.name
-            query.afterUpload = last.summary?.upload
+        query.listsUploads = true
+        try await bucket.listAll(query) { uploads in
+            count += uploads.count
+            return true
         }
+        return count
     }
 
     /// Returns whether a creation would make a new bucket, or throws why it would fail.

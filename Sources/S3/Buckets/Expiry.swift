@@ -27,16 +27,14 @@ package struct Expiry: Sendable {
         removed: Int, postponed: Int
     ) {
         var counts = (removed: 0, postponed: 0)
-        var query = query
-        while true {
-            let page = try await bucket.list(query)
-            let due = page.names.filter {
+        try await bucket.listAll(query) { names in
+            let due = names.filter {
                 ($0.summary?.modified ?? .max) / 1000 + UInt64(seconds) <= time
             }
             for batch in due.batches(of: Self.window) {
                 // A pass can take hours, and an owner who removes a wrong rule expects it to stop.
                 guard try await BucketConfiguration(of: bucket).version == version else {
-                    return counts
+                    return false
                 }
                 let removed = try await withThrowingTaskGroup { group in
                     for entry in batch { group.addTask { try await remove(entry, from: bucket) } }
@@ -45,10 +43,9 @@ package struct Expiry: Sendable {
                 counts.removed += removed
                 counts.postponed += batch.count - removed
             }
-            guard page.isTruncated, let last = page.names.last else { return counts }
-            query.after = last.name
-            query.afterUpload = last.summary?.upload
+            return true
         }
+        return counts
     }
 
     /// Returns `false` if a server does not confirm the entry's age, or a client has changed it.
