@@ -16,9 +16,7 @@ package final class ObjectReader: ObjectSource {
         func fetch(in bucket: BucketHandle, from saved: SavedChunks?) async throws -> ByteBuffer {
             let bytes: ByteBuffer? =
                 if let saved {
-                    await saved(id).flatMap {
-                        $0.getSlice(at: $0.readerIndex + Int(start), length: Int(count))
-                    }
+                    await saved(id)?.part(start..<start + count)
                 } else {
                     try await bucket.call(
                         .readFile(
@@ -65,8 +63,7 @@ package final class ObjectReader: ObjectSource {
         _ range: Range<UInt64>, of record: NameRecord, in bucket: BucketHandle, content: ByteBuffer
     ) {
         self.init(unread: range, of: record, in: bucket, pieceLimit: .max, from: nil)
-        let start = content.readerIndex + Int(range.lowerBound)
-        guard let bytes = content.getSlice(at: start, length: range.count) else {
+        guard let bytes = content.part(range) else {
             preconditionFailure("the content is the whole object")
         }
         fetched = bytes

@@ -28,10 +28,7 @@ struct ReadCall {
         settings.announceExpiry(of: record, to: &response)
         guard !range.isEmpty else { return response }
         // The bytes go out with the head during this call, so they need no reservation.
-        guard let content,
-            let bytes = content.getSlice(
-                at: content.readerIndex + Int(range.lowerBound), length: range.count)
-        else { return nil }
+        guard let bytes = content?.part(range) else { return nil }
         response.body = .bytes(bytes)
         return response
     }
@@ -53,8 +50,7 @@ struct ReadCall {
             if !range.isEmpty {
                 // Even a short range keeps the whole image in memory.
                 try context.memory.take(UInt64(bytes.readableBytes))
-                var part = bytes.getSlice(
-                    at: bytes.readerIndex + Int(range.lowerBound), length: range.count)
+                var part = bytes.part(range)
                 response.body = .stream(
                     length: UInt64(range.count), source: Download(context) { part.take() })
             }
