@@ -290,7 +290,7 @@ def check_chart(lab):
         print(f"{len(files)} uploads during the rolling update, of which {uploads.result()} were retried")
     release.wait_until_healthy()
     release.use_s3()
-    assert release.weed("download", release.masters, "-dir=/tmp/back", *files).returncode == 0
+    assert (done := release.weed("download", release.masters, "-dir=/tmp/back", *files)).returncode == 0, done.stdout + done.stderr
     assert files and all((directory / "back" / name).read_bytes() == content for name, content in files.values())
 
     volume = release.servers["weed-volume"][0]
