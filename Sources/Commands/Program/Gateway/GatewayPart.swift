@@ -66,7 +66,7 @@ struct GatewayPart: Sendable {
             flags.bind.flatMap { HostPort.isUnspecified($0) ? nil : $0 } ?? process.address.host
         // Status names the gateway by the address at which its clients reach it. Behind a local proxy,
         // that would be the same on all machines.
-        let isLocal = ["127.0.0.1", "::1", "localhost"].contains(host)
+        let isLocal = HostPort.isLoopback(host)
         let address = PeerAddress(host: isLocal ? process.address.host : host, port: server.port)
             .http
         let isOpened = flags.bind.map(HostPort.isUnspecified) ?? false

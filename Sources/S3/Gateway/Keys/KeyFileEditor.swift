@@ -154,16 +154,15 @@ package struct KeyFileEditor {
         new.set("secretKey", to: key.secretKey, index, of: old.identity)
         if let expiresAt {
             new.set("expiration", to: ListedKey.text(of: expiresAt), index, of: old.identity)
-            guard
-                try Self(new.bytes).keys.contains(where: {
-                    $0.accessKey == key.accessKey && $0.expiresAt == expiresAt
-                })
-            else {
-                throw Invalid(
-                    "another field ends \(old.key.name.shellWord) earlier: change that in the file")
-            }
         }
-        return (old.key, try adopt(new, adding: key, replacing: old.key.accessKey))
+        var checked = self
+        let added = try checked.adopt(new, adding: key, replacing: old.key.accessKey)
+        guard expiresAt == nil || added.expiresAt == expiresAt else {
+            throw Invalid(
+                "another field ends \(old.key.name.shellWord) earlier: change that in the file")
+        }
+        self = checked
+        return (old.key, added)
     }
 
     /// Returns the working key that lasts longest, as the successor of an earlier rotation does.
