@@ -221,7 +221,15 @@ def swaps(lab, random):
 def crowded(lab, random):
     def fill(prefix):
         """Uploads until the disks are full, and returns how many objects they have taken."""
-        return next(number for number in range(999) if objects.change(f"{prefix}/{number}", random.randbytes(MIB)).status != 200)
+        for number in range(999):
+            if objects.change(f"{prefix}/{number}", random.randbytes(MIB)).status != 200:
+                return number
+            # A faster client would fill two disks with one volume before the leader hears of its size.
+            time.sleep(0.2)
+
+    def takes_more(remedy, count):
+        goal = objects.acknowledged + count
+        lab.wait(f"room through {remedy}", lambda: fill(next(rounds)) > 0 and objects.acknowledged >= goal)
 
     def start(count):
         node = lab.machine([disk / "weed" for disk in disks[:count]], "-master.volumeSizeLimitMB=4")
@@ -235,11 +243,13 @@ def crowded(lab, random):
     lab.wait("full disks", lambda: fill(next(rounds)) == 0)
     node.terminate(), lab.masters.clear()
     objects.s3 = start(4).s3
-    lab.wait("room through balancing", lambda: fill(next(rounds)) > 2)
+    takes_more("balancing", 20)
     objects.verify(), lab.wait("full disks", lambda: fill(next(rounds)) == 0)
-    for name in list(objects.contents):
-        objects.change(name, None)
-    lab.wait("room through a vacuum", lambda: fill(next(rounds)) > 10), objects.verify()
+    # Some objects stay, because an empty volume is deleted without a vacuum. Deletes alone free only a part of the reserve.
+    for number, name in enumerate(name for name, contents in list(objects.contents.items()) if contents != {None}):
+        if number % 4:
+            objects.change(name, None)
+    takes_more("a vacuum", 60), objects.verify()
 
 
 @needs_disks()
