@@ -1,6 +1,6 @@
 import Allocation
 package import Cluster
-import Model
+package import Model
 package import ReplicaControl
 import Locks
 
@@ -160,10 +160,16 @@ extension Topology {
         return ([directory] + away).map { DrainKey.directory($0.name) }
     }
 
-    /// Returns whether the catalog records a directory at this path that no connected server has.
-    package func remembersLostDirectory(_ path: String, at url: String) -> Bool {
-        catalog.directories.values.contains {
-            $0.url == url && $0.path == path && server(holding: $0.id) == nil
+    /// Returns the problems that a server reports, except those of which the catalog knows more.
+    ///
+    /// The server's message about a replaced disk lists missing volumes, which may have been repaired since.
+    package func currentProblems(of node: ServerNode) -> [DirectoryProblem] {
+        node.condition.problems.filter { problem in
+            problem.kind != .missing
+                || !catalog.directories.values.contains {
+                    $0.url == node.url && $0.path == problem.directory
+                        && server(holding: $0.id) == nil
+                }
         }
     }
 }

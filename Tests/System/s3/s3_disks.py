@@ -117,7 +117,9 @@ class Machines(Site):
 
     def heals(self, survives="the loss of a disk, but not of the machine"):
         began = time.monotonic()
-        self.healthy(), self.says(f"Data survives:   {survives}", code=0)
+        self.healthy()
+        status = self.says(f"Data survives:   {survives}", code=0)
+        check("needs attention" not in status, f"a healthy status blames a disk:\n{status}")
         check(time.monotonic() - began < PROMPT_SECONDS, "the repair has waited")
 
     def swap(self, disk):

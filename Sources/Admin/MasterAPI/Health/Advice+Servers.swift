@@ -201,14 +201,8 @@ extension Advice {
     private var directories: HealthIssue? {
         var lines: [String] = []
         for server in serversWithDisks {
-            let shown = server.condition.problems.filter {
-                guard $0.kind == .missing else {
-                    return !$0.isOfVolumes && ![.duplicates, .failed, .outdated].contains($0.kind)
-                }
-                // The server's message about a replaced disk lists missing volumes, which may have
-                // been repaired since. If the catalog knows the lost directory, it has current
-                // information on those volumes, so omit the list.
-                return !view.topology.remembersLostDirectory($0.directory, at: server.url)
+            let shown = view.topology.currentProblems(of: server).filter {
+                !$0.isOfVolumes && ![.duplicates, .failed, .outdated].contains($0.kind)
             }
             lines += shown.texts.sorted(by: <).map { "\(server.url), \($0): \($1)" }
         }
@@ -227,7 +221,7 @@ extension Advice {
 
     /// Describes the server's disk types that are nearly full, unless a directory has its own issue.
     func fullDiskReasons(of server: ServerNode) -> [String] {
-        guard server.condition.problems.isEmpty else { return [] }
+        guard view.topology.currentProblems(of: server).isEmpty else { return [] }
         return server.diskSpace.filter { $0.value.share >= HealthIssue.fullShare }
             .sorted { $0.key < $1.key }.map { type, space in
                 "\(server.url) has \(Quantity.size(space.free)) of "

@@ -31,7 +31,7 @@ struct ClusterSummary {
     init(_ leader: ClusterView.LeaderHealth, defaultReplication: ReplicaPlacement) {
         let topology = leader.view.topology
         buckets = BucketProtection(topology, defaultReplication: defaultReplication)
-        let up = topology.servers.values.filter(\.state.isUp)
+        let up = topology.servers.values.filter(\.isUp)
         disconnected = Set(leader.health.absentServers.map(\.url) + leader.view.awaited)
             .filter { topology.servers.keys(at: $0).isEmpty }.sorted()
         serversUp = up.count
@@ -58,12 +58,13 @@ struct ClusterSummary {
 }
 
 extension ServerNode {
-    var state: NodeState {
-        if isSilent { return .unresponsive }
-        if isLeaving { return .stopping }
+    var isUp: Bool { !isSilent && !isLeaving }
+
+    func state(in topology: Topology) -> NodeState {
+        guard isUp else { return isSilent ? .unresponsive : .stopping }
         if condition.isInMaintenance { return .maintenance }
         if isDrained { return .draining }
-        if !condition.problems.isEmpty { return .attention }
+        if !topology.currentProblems(of: self).isEmpty { return .attention }
         return slots.free == 0 ? .noSlots : .up
     }
 }

@@ -169,7 +169,7 @@ struct GatewayHealth {
     private var failures: HealthIssue {
         let reasons = reports.flatMap { address, report in
             // A server that has gone down since the gateway's probe has an issue of its own.
-            view.topology.sortedServers.filter(\.state.isUp).compactMap { server in
+            view.topology.sortedServers.filter(\.isUp).compactMap { server in
                 report.failures[server.url].map { "\(address) to \(server.url): \($0)" }
             }
         }

@@ -55,7 +55,7 @@ extension ClusterReport {
         let bases = topology.baseTotals
         volumes = topology.volumes.count
         volumesLackingCopies = leader.health.count(.lost, .onlyStale, .underReplicated)
-        servers = topology.sortedServers.map { ServerEntry($0, peers) }
+        servers = topology.sortedServers.map { ServerEntry($0, in: topology, peers) }
         absentServers = leader.health.absentServers.map { AbsentEntry($0) }
         volumesUnavailable = leader.count(.lost) + leader.count(.onlyStale)
         volumesDiverged = leader.health.count(.diverged)
@@ -112,7 +112,7 @@ extension ClusterReport.MasterEntry {
 }
 
 extension ClusterReport.ServerEntry {
-    fileprivate init(_ server: ServerNode, _ peers: PeerVersions) {
+    fileprivate init(_ server: ServerNode, in topology: Topology, _ peers: PeerVersions) {
         let disks = server.diskSpace.values
         self.init(
             address: server.url, dataCenter: server.dataCenter, rack: server.rack,
@@ -123,7 +123,7 @@ extension ClusterReport.ServerEntry {
         let times = server.volumes.values.compactMap(\.status?.scrubbedAt)
         scrubbedAt = times.filter { $0 > 0 }.min()
         volumesNeverScrubbed = times.count { $0 == 0 }
-        state = Reported(server.state)
+        state = Reported(server.state(in: topology))
         directory = server.ownPath
         version = peers.servers[server.link.connection]
     }

@@ -34,10 +34,14 @@ struct DiskRow {
             places[row.url] = "\(row.dataCenter), \(row.rack)"
         }
         return disconnected.map { DiskRow(url: $0, place: places[$0] ?? "") }
-            + leader.view.topology.sortedServers.flatMap { rows(of: $0, peers) }
+            + leader.view.topology.sortedServers.flatMap {
+                rows(of: $0, in: leader.view.topology, peers)
+            }
     }
 
-    private static func rows(of server: ServerNode, _ peers: PeerVersions) -> [DiskRow] {
+    private static func rows(of server: ServerNode, in topology: Topology, _ peers: PeerVersions)
+        -> [DiskRow]
+    {
         var garbage: [String: UInt64] = [:]
         // A thin replica's garbage lies in shards, mostly on other servers.
         for held in server.volumes.values where !held.isThin {
@@ -50,7 +54,7 @@ struct DiskRow {
             var row = DiskRow(url: server.url, place: "\(server.dataCenter), \(server.rack)")
             row.publicURL = server.publicURL
             row.path = server.ownPath
-            row.state = server.state
+            row.state = server.state(in: topology)
             row.version = version
             row.type = DiskTypeName.shown(type)
             row.freeSlots = server.free(type)
@@ -148,7 +152,7 @@ extension Table<VolumeTableRow> {
                 },
                 Column("Copies up") { row in
                     let keys = topology.volumes[row.id]?.lookup ?? ServerList()
-                    let urls = keys.compactMap { topology.servers[$0] }.filter(\.state.isUp).map(
+                    let urls = keys.compactMap { topology.servers[$0] }.filter(\.isUp).map(
                         \.url)
                     return
                         "\(urls.count) of \(row.copies)<small>\(urls.joined(separator: ", "))</small>"
