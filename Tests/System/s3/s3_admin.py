@@ -113,8 +113,9 @@ def settings(lab, random):
     lab.wait("the higher quota", lambda: s3.put("shop/more", b"x"))
     s3.upload("shop/abandoned", b"a"), s3.upload("shop/abandoned", b"b")
     lab.run("bucket info shop", says="2 multipart uploads")
-    lab.run("bucket set shop -public=false")
-    lab.wait("the end of public reading", lambda: everyone.expect("AccessDenied", "GET", "shop/large"))
+    # Each request puts the policy into the gateway's cache just before it changes.
+    everyone.get("shop/more"), lab.run("bucket set shop -public=false"), everyone.expect("AccessDenied", "GET", "shop/more")
+    lab.run("bucket set shop -public"), everyone.get("shop/more")
 
 
 @follows("bucket set")

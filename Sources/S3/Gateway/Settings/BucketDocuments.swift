@@ -21,9 +21,12 @@ package struct BucketDocuments: Sendable {
     }
 
     /// Replaces the policy with one that lets everyone read every object, or removes it.
+    ///
+    /// It returns once every gateway obeys the change.
     package static func setPublic(_ isPublic: Bool, in bucket: BucketHandle) async throws {
         try await BucketConfiguration.set(
             Setting.policy.rawValue, to: isPublic ? publicPolicy(of: bucket.name) : nil, in: bucket)
+        try await Task.sleep(for: SettingsCache.lifetime)
     }
 
     private static func publicPolicy(of bucket: BucketName) -> String {
