@@ -92,7 +92,8 @@ def steady(lab, random):
     for generation, floor in enumerate(floors, 1):
         with empty_cluster(lab, f"new{generation}", servers=2) as other:
             other.run("restore -dryRun", f"-dir={lab.base}/backup")
-            say(other.run("restore", f"-dir={lab.base}/backup", f"-generation={generation}", says="40 objects checked").splitlines()[-1])
+            say(printed := other.run("restore", f"-dir={lab.base}/backup", f"-generation={generation}", says="40 objects checked"))
+            check("bucket pics: its volumes are restored" in printed and " 0 restored" not in printed, "the restore seems to have done nothing")
             other.stored_bytes()
             copy = S3(other.gateway().port)
             found = content(copy)

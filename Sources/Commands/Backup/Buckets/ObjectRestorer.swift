@@ -13,6 +13,8 @@ final class ObjectRestorer: Sendable {
         var notes: [String] = []
         var problems: [String] = []
         var restored = 0
+        /// Whether objects came back with whole volumes, which `restored` does not count.
+        var hasNewVolume = false
         var lost = 0
         /// The keys of the lost names that can be read.
         var lostKeys = Set<NeedleKey>()
@@ -56,7 +58,10 @@ final class ObjectRestorer: Sendable {
     func result(of work: () async throws -> Void) async -> Result<String, ClientFailure> {
         do { try await work() } catch { fail("\(error)") }
         var found = findings.withLock { $0 }
-        found.notes.append("\(found.restored) \(options.isDryRun ? "would be " : "")restored")
+        if found.hasNewVolume { found.notes.insert("its volumes are restored", at: 0) }
+        if found.restored > 0 || !found.hasNewVolume {
+            found.notes.append("\(found.restored) \(options.isDryRun ? "would be " : "")restored")
+        }
         if found.lost > 0 {
             found.problems.append(
                 "neither the cluster nor this generation has the present data of "
@@ -99,6 +104,7 @@ final class ObjectRestorer: Sendable {
     ///
     /// The uploads that began before `time` are dropped if the bucket may have lacked a volume.
     func check(since time: UInt64, hasNewVolume: Bool) async throws {
+        findings.withLock { $0.hasNewVolume = hasNewVolume }
         try await run.buckets.perform(in: bucket) { [self] bucket in
             let repair = repair(bucket)
             let finding = try? await SweepRecord(of: bucket).finding(every: .zero)
