@@ -91,9 +91,12 @@ struct BucketInfoCommand: Runnable {
         let stored = forms.map { "\($0.text) in \(Quantity.count($0.volumes, "volume"))" }
         let protection = storage.isReadable ? storage.protection : nil
         let survival = protection.map { protection in
-            protection.servers == 0
-                ? "no loss of a server or its disk"
-                : "the loss of \(protection)" + (protection.limitOfChanges.map { "; \($0)" } ?? "")
+            guard protection.servers > 0 else { return "no loss of a server or its disk" }
+            let losses =
+                protection.hosts == 0 && protection.readOnlyLosses.isEmpty
+                ? Quantity.count(protection.servers, "volume server") + ", but not of a machine"
+                : protection.description
+            return "the loss of \(losses)" + (protection.limitOfChanges.map { "; \($0)" } ?? "")
         }
         return [
             Fact("On disk", disk) {
