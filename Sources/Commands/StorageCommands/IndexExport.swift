@@ -121,7 +121,7 @@ struct IndexExport: Previewable {
 
     /// Writes every volume's `.idx` by opening the store and shutting it down cleanly.
     private func exportAll() throws(CommandFailure) {
-        try selection.dataFiles().checkUnused()
+        try volumes().checkUnused()
         let indexDirectory = selection.indexDirectory
         let owners = OwnershipKeeper(directories: directories, indexDirectory: indexDirectory)
         var configuration = StoreConfiguration(
