@@ -143,7 +143,9 @@ final class History {
     let ttl: Ticks
     var keys = [Key](repeating: Key(), count: History.keyCount)
     /// The committed row.
-    var row: VolumeRow?
+    var row: VolumeRow? { didSet { hasHadRow = hasHadRow || row != nil } }
+    /// Whether any leader has committed a row, which one that is deposed after choosing the id has not.
+    private(set) var hasHadRow = false
     /// Clients know of it.
     var isPublished = false
     /// Why its members need not have every change at present, if that is so.

@@ -119,6 +119,7 @@ final class OutageRun: @unchecked Sendable {
     private var lack: String? {
         for id in world.oracle.ids where world.register.catalog[id]?.stage != .deleted {
             if let problem = world.problem(of: id) { return "volume \(id): \(problem)" }
+            if world.oracle.volumes[id]?.hasHadRow == false { continue }
             let count = world.holders(of: id).count
             if count < site.replication.copies { return "volume \(id) has \(count) replicas" }
         }
