@@ -170,6 +170,30 @@ import Testing
         }
     }
 
+    /// A standby repeats a creation with the same id, because the primary has chosen it.
+    @Test func aLateReplicaOfARepeatedCreationIsDeleted() {
+        World.play(racks: [3]) { world in
+            let id = world.oracle.addVolume(ttl: .none)
+            let info = VolumeInfo(
+                id: id, collection: "", replication: ReplicaPlacement(stored: 1), ttl: .none,
+                diskType: "")
+            func create(on numbers: [Int]) throws {
+                let request = JobRequest.create(
+                    info, on: numbers.map(world.key), preallocate: 0, timeout: .seconds(5))
+                try world.expect(world.submit(request, id), "the creation to be accepted")
+            }
+            world.machines[1].server?.frozenUntil = world.now + 15 * second
+            try create(on: [0, 1])
+            try world.wait(for: "the creation to be given up") {
+                world.register.catalog[id]?.isAbandoned == true && world.holders(of: id).isEmpty
+            }
+            try world.run(for: second)
+            try create(on: [0, 2])
+            try world.wait(for: "the late replica") { world.holders(of: id) == [0, 1, 2] }
+            try world.waitForOrder(id, on: [0, 2])
+        }
+    }
+
     @Test func anUnopenableReplicaStaysWhileTheOtherOneIsDamaged() {
         World.play(racks: [2], repairDelay: .seconds(5), catching: [.verification]) { world in
             let id = try world.makeVolume(1, on: [0, 1])

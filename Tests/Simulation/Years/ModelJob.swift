@@ -182,7 +182,9 @@ final class ModelJob {
             members.append(
                 try addReplica(on: cluster.server(key), diskType: job.diskType, like: nil).disk.id)
         }
-        update { $0.completeCreation(members: members, canFence: true) }
+        update {
+            $0.completeCreation(members: members, among: $0.directories(.joining), canFence: true)
+        }
     }
 
     private func copy(to server: ModelServer, diskType: String) throws(StepError) {

@@ -149,11 +149,18 @@ extension VolumeRow {
         epoch = deleted.epoch
         memberEpoch = deleted.memberEpoch
         encodings.retired = deleted.encodings.retired
+        // A server that missed the failed attempt may still make its replica, which must then be deleted.
+        if deleted.isAbandoned { expectCopy(in: deleted.directories(.joining)) }
     }
 
-    /// Ends a creation; the replicas are empty and so equal, which lets them begin with epochs.
-    package mutating func completeCreation(members: [DirectoryID], canFence: Bool) {
-        replicas = members.map { CatalogReplica($0, .member) }
+    /// Ends a creation on the servers that have `directories`.
+    ///
+    /// The replicas are empty and so equal, which lets them begin with epochs.
+    package mutating func completeCreation(
+        members: [DirectoryID], among directories: [DirectoryID], canFence: Bool
+    ) {
+        replicas.removeAll { members.contains($0.directory) || directories.contains($0.directory) }
+        replicas = members.map { CatalogReplica($0, .member) } + replicas
         stage = .established
         if canFence, members.count > 1 { mode = .epochs }
         // A volume that is created while a server is away gets its last replica without the repair delay.

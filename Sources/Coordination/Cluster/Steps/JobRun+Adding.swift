@@ -38,14 +38,16 @@ extension JobRun {
             }
         }
         let set = try currentReplicas()
-        var directories: [DirectoryID] = []
-        for key in keys { directories.append(try set.require(on: key).directory) }
-        let canFence = directories.allSatisfy { set.replica(in: $0)?.supports(.directives) == true }
+        var members: [ObservedReplica] = []
+        for key in keys { members.append(try set.require(on: key)) }
+        let directories = members.flatMap(\.server.directories).map(\.id)
+        let canFence = members.allSatisfy { $0.supports(.directives) }
         try await update { row throws(StepError) in
             guard row.stage == .creating else {
                 throw StepError(.stale, "volume \(id) was deleted")
             }
-            row.completeCreation(members: directories, canFence: canFence)
+            row.completeCreation(
+                members: members.map(\.directory), among: directories, canFence: canFence)
         }
     }
 
