@@ -307,7 +307,12 @@ extension World {
         let server = change.server
         let named = leader?.lookup(operation.volume).map(\.machine) ?? []
         let peers = named.filter { $0 !== server.machine }
-        let left = Box(peers.count + 1 < change.volume.replication.copies ? 0 : peers.count + 1)
+        // The change is refused, even if a try in an earlier epoch has put it on every named replica.
+        guard peers.count + 1 >= change.volume.replication.copies else {
+            oracle.end(operation)
+            return admission.end()
+        }
+        let left = Box(peers.count + 1)
         let count = { @Sendable [self] in
             left.value -= 1
             guard left.value <= 0 else { return }
@@ -315,7 +320,6 @@ extension World {
             if operation.disks.count == peers.count + 1 { acknowledgeUnordered(operation) }
             admission.end()
         }
-        guard left.value > 0 else { return count() }
         coverage.count("changes in compatibility mode")
         server.apply(operation, to: change.volume) { [self] _ in
             noteUnordered(operation)
