@@ -185,7 +185,7 @@ import Testing
             world.machines[1].server?.frozenUntil = world.now + 15 * second
             try create(on: [0, 1])
             try world.wait(for: "the creation to be given up") {
-                world.register.catalog[id]?.isAbandoned == true && world.holders(of: id).isEmpty
+                world.register.catalog[id]?.stage == .deleted && world.holders(of: id).isEmpty
             }
             try world.run(for: second)
             try create(on: [0, 2])
