@@ -15,6 +15,7 @@ final class MergeLog {
         let isMember: Bool
         /// Whether its stored epoch is from masters that have lost their state, and so shows no order.
         let hasForeignEpoch: Bool
+        let hasStoredEpoch: Bool
         let isIncomplete: Bool
         let rolledBackAt: Ticks?
     }
@@ -76,7 +77,7 @@ final class MergeLog {
                 hasForeignEpoch: status.storedEpoch != 0
                     && ReplicaEvidence.storedEpoch(
                         status, authority: world.register.catalog.authority) == nil,
-                isIncomplete: status.isIncomplete,
+                hasStoredEpoch: status.storedEpoch != 0, isIncomplete: status.isIncomplete,
                 rolledBackAt: history.rollbacks[server.machine.directory])
         }
         if plan.rule != .mirror { world.coverage.count("merges") }
@@ -114,8 +115,13 @@ final class MergeLog {
             if right.contains(where: { $0.times[key] == nil }),
                 right.allSatisfy({ ($0.times[key] ?? .min) <= won })
             {
+                // A snapshot from before its first epoch looks like a current replica that has lost its state file.
+                let isUndated = wrong.contains {
+                    $0.contents[key] == winner && !$0.hasStoredEpoch
+                        && ($0.rolledBackAt ?? -1) >= began
+                }
                 let isShown =
-                    merge.usesEpochs
+                    merge.usesEpochs && !isUndated
                     && merge.participants.allSatisfy { $0.isMember && !$0.hasForeignEpoch }
                 if isShown { continue }
                 return .compactedDelete
