@@ -45,6 +45,10 @@ package struct VolumeRow: Sendable, Hashable {
 
     /// The maximum number of retired replicas that a row remembers.
     package static let retiredLimit = 4
+    /// The number of epochs that are skipped when members go on without proof that they are current.
+    ///
+    /// Masters that have lost the catalog see from the gap that an older replica may have more changes.
+    package static let unprovenEpochGap: Epoch = 1_000_000
 
     package var id: VolumeID
     /// The version for compare-and-swap updates; 0 for a row that is not in the catalog.
@@ -352,7 +356,10 @@ extension VolumeRow {
     /// may have changes that the remaining ones lack.
     package mutating func abandon(_ missing: [DirectoryID], othersAreCurrent areCurrent: Bool) {
         for directory in missing { self[directory] = .excluded }
-        if !areCurrent { unlistFormerMembers() }
+        if !areCurrent {
+            unlistFormerMembers()
+            beginEpoch(count: Self.unprovenEpochGap)
+        }
         stage = .established
         endEpoch()
     }
@@ -376,6 +383,7 @@ extension VolumeRow {
         hasDiverged = false
         self.replication = replication
         isResizing = replication.copies > 1
+        beginEpoch(count: Self.unprovenEpochGap)
         endEpoch()
     }
 
@@ -387,6 +395,7 @@ extension VolumeRow {
         unlistFormerMembers()
         encodings.listed = []
         mode = .compatibility
+        beginEpoch(count: Self.unprovenEpochGap)
         endEpoch()
     }
 

@@ -46,7 +46,7 @@ struct LostEpochs: Sendable {
         if entries.values.allSatisfy({ $0 == nil }) { entries = [:] }
     }
 
-    /// Returns `nil` unless all replicas have epochs of one lost catalog.
+    /// Returns `nil` unless all replicas have epochs of one lost catalog, with no unproven step between them.
     func order(of replicas: [ObservedReplica]) -> Order? {
         let known = replicas.compactMap { entries[$0.directory] ?? nil }
         guard known.count == replicas.count, let first = known.first else { return nil }
@@ -54,7 +54,8 @@ struct LostEpochs: Sendable {
         let epochs = known.map { Int64(bitPattern: $0.stored &- first.stored) }
         let intact = replicas.indices.filter { replicas[$0].status?.isIncomplete == false }
         guard epochs.allSatisfy({ $0.magnitude < epochLimit }),
-            let newest = intact.max(by: { epochs[$0] < epochs[$1] })
+            let newest = intact.max(by: { epochs[$0] < epochs[$1] }),
+            epochs.allSatisfy({ epochs[newest] - $0 < Int64(VolumeRow.unprovenEpochGap) })
         else { return nil }
         let outdated = replicas.indices.filter { epochs[$0] < epochs[newest] }
         let peers = known[newest].peers
