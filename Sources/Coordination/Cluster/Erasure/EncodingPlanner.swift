@@ -246,7 +246,7 @@ struct EncodingPlanner<Map: ClusterMap> {
         guard !planner.conditions.isWarmingUp else { throw Planner<Map>.warmingUp }
         if set.isLive {
             try planner.requireAllMembers(set)
-            guard set.isActive else { throw Obstacle(.busy, "its replicas are being reconciled") }
+            try planner.requireActive(set)
         }
         return Job(.remove, set, [.erasure(.removeUnlisted)])
     }

@@ -517,11 +517,21 @@ final class Planner<Map: ClusterMap> {
                 ? Obstacle(.refused, "its replicas differ: see weed volume merge \(set.id)")
                 : Obstacle(.busy, "its replicas are being compared")
         }
-        guard set.isActive else {
-            let error = scheduler.notes[set.id]?.errors[.reconfigure]
-            throw Obstacle(
-                error == nil ? .busy : .refused, error ?? "its replicas are being reconciled")
+        try requireActive(set)
+    }
+
+    /// Throws unless all members are active; the request waits only if they are about to be.
+    func requireActive(_ set: ReplicaSet) throws(Obstacle) {
+        guard !set.isActive else { return }
+        if let error = scheduler.notes[set.id]?.errors[.reconfigure] {
+            throw Obstacle(.refused, error)
         }
+        // A lone replica stays inactive until a repair, which a waiting request would hold up.
+        guard set.row.members.count > 1 || set.wanted == 1 else {
+            throw Obstacle(
+                .refused, "volume \(set.id) has only one of its replicas: repair it first")
+        }
+        throw Obstacle(.busy, "its replicas are being reconciled")
     }
 
     static func cannotMove(_ server: ConnectedServer) -> String {
