@@ -21,7 +21,11 @@ extension Catalog {
         let moved = rows.filter { row in directories[row.id].map { $0.url != row.url } ?? false }
         // A known directory that appears at another's address has only swapped addresses with it.
         let new = rows.filter { directories[$0.id] == nil && !$0.path.isEmpty }
-        let takenPlaces = Set(new.map { [$0.url, $0.path] })
+        // A disk that returns to its own place displaces the directory that stood in for it.
+        let returned = rows.filter { row in
+            directories[row.id].map { $0.replacedAt != nil && $0.url == row.url } ?? false
+        }
+        let takenPlaces = Set((new + returned).map { [$0.url, $0.path] })
         for stored in directories(besides: connected) {
             var row = stored
             if let sibling = moved.first(where: { follows(stored, $0, among: connected) }) {
