@@ -75,6 +75,32 @@ import Testing
         }
     }
 
+    @Test func newMastersKeepTheFilesOfAReplicaThatWasGivenUp() {
+        World.play(racks: [3]) { world in
+            let id = try world.makeVolume(2, on: [0, 1, 2])
+            try world.delete(0, in: id, on: 0)
+            world.machines[0].takeBackup()
+            try world.put(0, in: id, on: 0)
+            let latest = world.contents(id, on: 1)
+            world.machines[1].stop()
+            world.machines[0].backup.map(world.machines[0].restore)
+            world.machines[2].wipe()
+            for number in [0, 2] { world.machines[number].start() }
+            try world.run(for: 10 * second)
+            try world.perform(.accept(nil), for: id)
+            try world.wait(for: "a second replica") {
+                world.holders(of: id) == [0, 2]
+                    && world.servers(with: id).allSatisfy { $0.status(id)?.phase == .active }
+            }
+            for number in [0, 2] { world.machines[number].stop() }
+            world.recoverMasters(from: MasterState())
+            for machine in world.machines { machine.start() }
+            try world.run(for: 120 * second)
+            try world.expect(world.contents(id, on: 1) == latest, "the replica with the upload")
+            try world.expect(world.health(of: id)?.isHealthy == false, "no healthy verdict")
+        }
+    }
+
     @Test func newMastersLeaveKnownDifferencesToAnOperator() {
         World.play(racks: [2]) { world in
             let id = try world.makeVolume(1, on: [0, 1])
@@ -167,6 +193,22 @@ import Testing
             try world.run(for: 30 * second)
             try world.expect(job.state == .done && job.lostFiles > 0, "files that were given up")
             try world.expect(world.health(of: id)?.set.unlistedShards.count == 3, "all shards")
+        }
+    }
+
+    @Test func aDiskThatReturnsDisplacesItsStandIn() {
+        World.play(racks: [2]) { world in
+            let machine = world.machines[1]
+            machine.removeDisk()
+            machine.start()
+            try world.run(for: 10 * second)
+            let standIn = machine.directory
+            machine.returnDisk()
+            machine.start()
+            try world.run(for: 10 * second)
+            let rows = world.register.catalog.directories
+            try world.expect(rows[standIn]?.replacedAt != nil, "no wait for the empty directory")
+            try world.expect(rows[machine.directory]?.replacedAt == nil, "the disk to count again")
         }
     }
 
