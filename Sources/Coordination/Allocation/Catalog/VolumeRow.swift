@@ -252,6 +252,12 @@ extension VolumeRow {
         memberEpoch = epoch
     }
 
+    /// Ends the epoch of members that go on although they may be stale; see ``unprovenEpochGap``.
+    private mutating func endEpochWithoutProof() {
+        beginEpoch(count: Self.unprovenEpochGap)
+        endEpoch()
+    }
+
     /// Moves a row from a backup past the `newest` epoch that replicas know.
     package mutating func catchUp(past newest: Epoch) {
         epoch = newest + 1
@@ -356,12 +362,10 @@ extension VolumeRow {
     /// may have changes that the remaining ones lack.
     package mutating func abandon(_ missing: [DirectoryID], othersAreCurrent areCurrent: Bool) {
         for directory in missing { self[directory] = .excluded }
-        if !areCurrent {
-            unlistFormerMembers()
-            beginEpoch(count: Self.unprovenEpochGap)
-        }
         stage = .established
-        endEpoch()
+        guard !areCurrent else { return endEpoch() }
+        unlistFormerMembers()
+        endEpochWithoutProof()
     }
 
     /// Drops a member that cannot come back, so that its replacement needs no repair delay.
@@ -383,8 +387,7 @@ extension VolumeRow {
         hasDiverged = false
         self.replication = replication
         isResizing = replication.copies > 1
-        beginEpoch(count: Self.unprovenEpochGap)
-        endEpoch()
+        endEpochWithoutProof()
     }
 
     /// Prepares to replace the lost members with a replica that is built from shards.
@@ -395,8 +398,7 @@ extension VolumeRow {
         unlistFormerMembers()
         encodings.listed = []
         mode = .compatibility
-        beginEpoch(count: Self.unprovenEpochGap)
-        endEpoch()
+        endEpochWithoutProof()
     }
 
     /// Takes over a replication setting without changing the members.
