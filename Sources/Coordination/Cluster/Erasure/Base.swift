@@ -48,16 +48,3 @@ package struct Base: Sendable {
     /// store is no loss.
     var isLost: Bool { shards == nil ? isDoubtful : !isReadable }
 }
-
-extension Planner {
-    /// Throws unless a base can be read, for a job that needs all of its data.
-    func requireReadable(_ base: Base, of set: ReplicaSet) throws(Obstacle) {
-        if let shards = base.shards {
-            try ShardPlanner(planner: self, set: set).requireReadable(shards)
-        }
-        guard let (server, reason) = base.fault else { return }
-        throw Obstacle(
-            reason == .unchecked ? .busy : .refused,
-            "\(server) cannot read all of volume \(set.id): \(reason); see weed status")
-    }
-}

@@ -7,6 +7,8 @@ struct DecodingPlanner<Map: ClusterMap> {
     let planner: Planner<Map>
     let set: ReplicaSet
 
+    private var preconditions: Preconditions<Map> { planner.preconditions(of: self.set) }
+
     /// The setting that the volume gets back.
     private var replication: ReplicaPlacement {
         self.set.row.encodings.plainReplication ?? self.set.row.replication
@@ -23,7 +25,7 @@ struct DecodingPlanner<Map: ClusterMap> {
             return job
         }
         if force, !set.bases.allSatisfy(\.isComplete) { return try decodeWithLoss() }
-        try planner.requireRebasable(set)
+        try preconditions.requireRebasable()
         let rewrites = RewritePlanner(planner: planner, set: set, isTemporary: false)
         let sites = set.members.compactMap { rewrites.sites(for: $0).first }
         guard let enough = [sites.filter(\.isInPlace), sites].first(where: areEnough) else {
@@ -31,7 +33,7 @@ struct DecodingPlanner<Map: ClusterMap> {
         }
         let staying = choose(among: enough.compactMap(\.member))
         for base in staying.compactMap(\.base) where !force {
-            try planner.requireReadable(Base(base, in: set), of: set)
+            try preconditions.requireReadable(Base(base, in: set))
         }
         let keys = staying.map(\.server.key)
         if let site = enough.first(where: { !$0.isInPlace && keys.contains($0.server.key) }) {
@@ -62,8 +64,8 @@ struct DecodingPlanner<Map: ClusterMap> {
 
     /// Plans to give up the files that the shards cannot supply.
     private func decodeWithLoss() throws(Obstacle) -> Job {
-        guard !planner.conditions.isWarmingUp else { throw Planner<Map>.warmingUp }
-        if set.responsive.isEmpty { try planner.requireRebasable(set) }
+        try preconditions.requireWarmLeader()
+        if set.responsive.isEmpty { try preconditions.requireRebasable() }
         // The members that stay heal from those that are dropped, so those must also know which
         // files they lack.
         let rewrites = RewritePlanner(planner: planner, set: set, isTemporary: true)
@@ -74,7 +76,7 @@ struct DecodingPlanner<Map: ClusterMap> {
         }
         // Members whose base is lost may be unable to reconcile. Once they are full replicas they
         // can, so the rest is planned then.
-        let canComplete = (try? planner.requireRebasable(set)) != nil
+        let canComplete = (try? preconditions.requireRebasable()) != nil
         let rest =
             canComplete ? completion(keeping: choose(among: set.members)) : [.plan(.forcedDecoding)]
         let readersFirst = set.responsive.sorted { !$0.failsToReadObjects && $1.failsToReadObjects }

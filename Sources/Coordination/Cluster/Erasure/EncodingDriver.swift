@@ -79,7 +79,7 @@ struct EncodingDriver<Map: ClusterMap> {
         }
         guard !behind.isEmpty, set.isWhole, base.isComplete,
             base.shards?.protection.survivesLoss(of: row.encodings.domain) != false,
-            (try? planner.requireRebasable(set)) != nil
+            (try? planner.preconditions(of: set).requireRebasable()) != nil
         else { return nil }
         return .needsRebase(base.encoding.id, behind.map(\.directory))
     }

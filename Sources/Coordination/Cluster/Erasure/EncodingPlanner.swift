@@ -8,6 +8,7 @@ struct EncodingPlanner<Map: ClusterMap> {
     let set: ReplicaSet
 
     private var map: Map { planner.map }
+    private var preconditions: Preconditions<Map> { planner.preconditions(of: self.set) }
     private var row: VolumeRow { self.set.row }
     private var note: VolumeSchedulingState? { planner.scheduler.notes[self.set.id] }
     private var shardPlanner: ShardPlanner<Map> { ShardPlanner(planner: planner, set: self.set) }
@@ -41,7 +42,7 @@ struct EncodingPlanner<Map: ClusterMap> {
         var steps: [Step] = []
         var warning: String?
         if let domain, domain != row.encodings.domain || !set.protection.survivesLoss(of: domain) {
-            try planner.requireRebasable(set)
+            try preconditions.requireRebasable()
             try shardPlanner.requireSpreadable(base, over: domain)
             steps = [.reconfigure(MemberChange(domain: domain)), .plan(.protection)]
             let placement = shardPlanner.ideal(for: base, domain)
@@ -61,10 +62,10 @@ struct EncodingPlanner<Map: ClusterMap> {
 
     /// Returns the members, the best source for a new base first; throws unless one can be written.
     func sources() throws(Obstacle) -> [ObservedReplica] {
-        try planner.requireWhole(set)
+        try preconditions.requireWhole()
         for member in set.members { try requireEncodable(member) }
-        try planner.requireRebasable(set)
-        for base in set.bases { try planner.requireReadable(base, of: set) }
+        try preconditions.requireRebasable()
+        for base in set.bases { try preconditions.requireReadable(base) }
         guard row.encodings.listed.count < VolumeEncodings.limit / 2 else {
             throw Obstacle(.refused, "its earlier shards are still in use: see weed cluster status")
         }
@@ -83,7 +84,7 @@ struct EncodingPlanner<Map: ClusterMap> {
     /// Plans to write new shards from a full replica, which is first moved to a site with room if
     /// necessary.
     private func encodeAnew(_ ratio: ShardRatio, _ domain: FailureDomain?) throws(Obstacle) -> Job {
-        try planner.requireErasureCoding()
+        try preconditions.requireErasureCoding()
         let members = try sources()
         let rewrites = RewritePlanner(planner: planner, set: set, isTemporary: true)
         var (site, layout) = try findRoom(for: ratio, domain, from: members, rewrites)
@@ -212,7 +213,7 @@ struct EncodingPlanner<Map: ClusterMap> {
         if let rebuild = try requestedRebuild() {
             job = rebuild
         } else if set.isWhole {
-            for base in set.bases { try planner.requireReadable(base, of: set) }
+            for base in set.bases { try preconditions.requireReadable(base) }
             return Job(.repair, set, [])
         } else if let removal = removalOfStranded() {
             job = removal
@@ -242,11 +243,11 @@ struct EncodingPlanner<Map: ClusterMap> {
             throw Obstacle(.notFound, "volume \(set.id) has no unlisted shards")
         }
         // Only the replicas' reports show that none of them reads from these shards.
-        try planner.requireErasureCoding()
-        guard !planner.conditions.isWarmingUp else { throw Planner<Map>.warmingUp }
+        try preconditions.requireErasureCoding()
+        try preconditions.requireWarmLeader()
         if set.isLive {
-            try planner.requireAllMembers(set)
-            try planner.requireActive(set)
+            try preconditions.requireAllMembers()
+            try preconditions.requireActive()
         }
         return Job(.remove, set, [.erasure(.removeUnlisted)])
     }
@@ -260,7 +261,7 @@ struct EncodingPlanner<Map: ClusterMap> {
             return try DecodingPlanner(planner: planner, set: set).restOfForcedDecode()
         case .vacuum: return try rewrite()
         case .diskType(let type):
-            guard set.isActive else { throw Obstacle(.busy, "its replicas are being reconciled") }
+            try preconditions.requireActive()
             return try MigrationPlanner(planner: planner, set: set.targeting(type)).requestedMove()
         case .repair: return try repair()
         case .completion, .protection:
@@ -276,35 +277,5 @@ struct EncodingPlanner<Map: ClusterMap> {
             job?.steps.append(.plan(goal))
             return job
         }
-    }
-}
-
-extension Planner {
-    static var warmingUp: Obstacle { Obstacle(.busy, "volume servers are still reconnecting") }
-
-    /// Throws unless the members may be rebased, which drops tombstones as any compaction does.
-    func requireRebasable(_ set: ReplicaSet) throws(Obstacle) {
-        try requireAllMembers(set)
-        if set.members.count < set.quorum { try requireWhole(set) }
-        try requireCompactable(set)
-        guard set.isSettled else {
-            let older = set.members.first { !$0.server.supports(.directives) }
-            throw older.map { Obstacle(.refused, "\($0.server.lacksErasureCoding): upgrade it") }
-                ?? Obstacle(.busy, "its replicas are being compared")
-        }
-    }
-
-    /// Throws unless the masters can record encodings.
-    func requireErasureCoding() throws(Obstacle) {
-        try require(.erasureCoding, for: "erasure coding")
-    }
-
-    /// Throws unless every master can store `format`; `feature` names what needs it, for the
-    /// message.
-    func require(_ format: StateFormat, for feature: String) throws(Obstacle) {
-        if let blocker = map.formatBlockers[format] { throw Obstacle(.refused, blocker) }
-        guard !map.catalog.isEnabled else { return }
-        throw Obstacle(
-            .refused, "\(feature) needs every master to run this release without -holdUpgrade")
     }
 }

@@ -11,6 +11,7 @@ struct ExtractionPlanner<Map: ClusterMap> {
     let holders: [UnconvertedHolder]
 
     private var map: Map { planner.map }
+    private var preconditions: Preconditions<Map> { planner.preconditions(of: self.set) }
 
     init(planner: Planner<Map>, set: ReplicaSet) {
         self.planner = planner
@@ -122,12 +123,12 @@ struct ExtractionPlanner<Map: ClusterMap> {
 
     /// Plans to turn SeaweedFS's shards into a plain volume.
     func conversion(force: Bool) throws(Obstacle) -> Job {
-        try planner.requireErasureCoding()
+        try preconditions.requireErasureCoding()
         try requireCurrentHolders()
         let present = holders.filter { !$0.server.isSilent }
         let count = presentShards
         let ratio = holders.ratio
-        guard !planner.conditions.isWarmingUp else { throw Planner<Map>.warmingUp }
+        try preconditions.requireWarmLeader()
         guard count >= (force ? 1 : ratio.total) else {
             throw Obstacle(
                 .refused,
@@ -151,8 +152,8 @@ struct ExtractionPlanner<Map: ClusterMap> {
 
     /// Plans to restore the content that a volume had when it was encoded.
     func salvage(force: Bool) throws(Obstacle) -> Job {
-        try planner.requireErasureCoding()
-        guard !planner.conditions.isWarmingUp else { throw Planner<Map>.warmingUp }
+        try preconditions.requireErasureCoding()
+        try preconditions.requireWarmLeader()
         if let url = set.replicas.lazy.compactMap(\.observed).first?.server.url {
             throw Obstacle(
                 .refused,

@@ -317,7 +317,7 @@ struct ShardPlanner<Map: ClusterMap> {
         let asked = FailureDomain(setting)
         guard let base = set.base?.shards, asked > set.row.encodings.domain else { return nil }
         do {
-            try planner.requireRebasable(set)
+            try planner.preconditions(of: set).requireRebasable()
             try requireSpreadable(base, over: asked)
             return asked
         } catch {
@@ -391,12 +391,5 @@ struct ShardPlanner<Map: ClusterMap> {
             throw Obstacle(.refused, "\(target.url) has enough of its shards")
         }
         return move(.balance, [(shard, ShardTarget(shard.number, on: target))], of: shards)
-    }
-}
-
-extension ConnectedServer {
-    /// The reason to give if the server is below ``ProtocolLevel/shards``.
-    var lacksErasureCoding: String {
-        "\(url) runs SeaweedFS or a release without erasure coding"
     }
 }

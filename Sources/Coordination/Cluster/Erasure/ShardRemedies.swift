@@ -52,7 +52,8 @@ struct ShardRemedies<Map: ClusterMap> {
         let shards = ShardPlanner(planner: planner, set: set)
         // The leader moves the shards by itself, unless no placement fits their ratio.
         // Either command is refused until other issues are resolved, such as a replica that differs.
-        guard volume.job == nil, set.isWhole, (try? planner.requireCompactable(set)) != nil,
+        guard volume.job == nil, set.isWhole,
+            (try? planner.preconditions(of: set).requireCompactable()) != nil,
             let base = set.shardSets.first(where: { $0.isComplete && cannotSpread($0, shards) })
         else { return nil }
         guard let ratio = shards.fittingRatio(bytes: base.encoding.baseSize),

@@ -14,7 +14,7 @@ struct MigrationPlanner<Map: ClusterMap> {
     private var takesSlot: Bool { self.set.takesSlot(isThin: false) }
 
     func nextMove() throws(Obstacle) -> Job {
-        try planner.checkMovable(set)
+        try planner.preconditions(of: set).requireMovable()
         let failed = planner.scheduler.notes[set.id]?.failedTargets.last
         if let failed, let job = try? nextMove(avoidingDisksOf: failed) { return job }
         return try nextMove(avoidingDisksOf: nil)

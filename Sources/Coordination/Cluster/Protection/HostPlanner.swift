@@ -22,7 +22,7 @@ struct HostPlanner<Map: ClusterMap> {
                 ($0, planner.targets.rank(of: $0, for: set, beside: others))
             }
             guard let target = ranked.min(by: { $0.1 < $1.1 })?.0 else { continue }
-            guard (try? planner.checkMovable(set)) != nil else { return nil }
+            guard (try? planner.preconditions(of: set).requireMovable()) != nil else { return nil }
             return planner.move(.placement, member, of: set, to: target)
         }
         return nil

@@ -66,7 +66,9 @@ struct RewritePlanner<Map: ClusterMap> {
     /// The sites on servers without a member, to which a thin replica is quickly moved.
     var otherServers: [RewriteSite] {
         let set = self.set
-        guard set.isThin, (try? planner.checkMovable(set)) != nil else { return [] }
+        guard set.isThin, (try? planner.preconditions(of: set).requireMovable()) != nil else {
+            return []
+        }
         let bytes = totalSize
         return planner.map.connectedServers.filter {
             planner.targets.whyIneligible($0, for: set) == nil

@@ -383,7 +383,7 @@ extension Planner {
         else {
             throw Obstacle(.refused, Targets<Map>.misplaced(target))
         }
-        try checkMovable(set)
+        try preconditions(of: set).requireMovable()
         return move(.balance, member, of: set, to: target)
     }
 }

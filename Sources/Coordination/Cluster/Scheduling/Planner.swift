@@ -20,6 +20,10 @@ final class Planner<Map: ClusterMap> {
 
     var targets: Targets<Map> { Targets(planner: self) }
 
+    func preconditions(of set: ReplicaSet) -> Preconditions<Map> {
+        Preconditions(planner: self, set: set)
+    }
+
     /// Plans the job for a request against the current cluster state.
     func plan(_ request: JobRequest, for id: VolumeID) throws(Obstacle) -> Job {
         try waitingForRoom { planner throws(Obstacle) in
@@ -155,7 +159,7 @@ final class Planner<Map: ClusterMap> {
     }
 
     private func repairOnOneDiskType(_ set: ReplicaSet) throws(Obstacle) -> Job {
-        try requireCatalog(set)
+        try preconditions(of: set).requireCatalog()
         let staying = healthyMembers(set)
         // Among equally good sources, one with an idle disk lets the copy start now.
         let idle = staying.filter {
@@ -295,7 +299,7 @@ final class Planner<Map: ClusterMap> {
     func resize(_ set: ReplicaSet, to replication: ReplicaPlacement, domain: FailureDomain? = nil)
         throws(Obstacle) -> Job
     {
-        if replication.copies > set.members.count { try requireCatalog(set) }
+        if replication.copies > set.members.count { try preconditions(of: set).requireCatalog() }
         var staying = set.members
         while staying.count > replication.copies {
             let surplus = leastUseful(staying, replication).directory
@@ -315,7 +319,7 @@ final class Planner<Map: ClusterMap> {
     // MARK: Moves
 
     func drain(_ member: ObservedReplica, of set: ReplicaSet) throws(Obstacle) -> Job {
-        try checkMovable(set)
+        try preconditions(of: set).requireMovable()
         return try onAnyDiskType(of: set, usually: member.diskType) { set throws(Obstacle) in
             try drainOnOneDiskType(member, of: set)
         }
@@ -375,7 +379,7 @@ final class Planner<Map: ClusterMap> {
 
     /// Plans to move a misplaced member to a location that the replication setting requires.
     func correctPlacement(of set: ReplicaSet) throws(Obstacle) -> Job {
-        try checkMovable(set)
+        try preconditions(of: set).requireMovable()
         if let job = try substitution(.placement, in: set) { return job }
         let replication = set.row.replication
         let places = set.members.map(\.server.location)
@@ -453,98 +457,11 @@ final class Planner<Map: ClusterMap> {
     }
 
     func canMoveWithinServer(_ member: ObservedReplica, of set: ReplicaSet) -> Bool {
-        guard member.supports(.directories), (try? checkMovable(set)) != nil else { return false }
+        guard member.supports(.directories), (try? preconditions(of: set).requireMovable()) != nil
+        else { return false }
         // The move names its directory, so it need not wait until the server confirms a drain.
         return !map.isDrained(member.server)
             && !map.capacity(of: member.server.key, diskType: set.diskType).isInMaintenance
-    }
-
-    func checkMovable(_ set: ReplicaSet) throws(Obstacle) {
-        try requireCatalog(set)
-        if let legacy = set.members.first(where: { !$0.supports(.directives) }) {
-            throw Obstacle(.refused, Planner.cannotMove(legacy.server))
-        }
-        try requireWhole(set)
-        guard set.members.count == set.wanted else {
-            throw Obstacle(.refused, "it is over-replicated: see weed cluster status")
-        }
-        guard !set.row.hasDiverged else {
-            throw Obstacle(.refused, "its replicas differ: see weed volume merge \(set.id)")
-        }
-        if set.row.mode == .compatibility {
-            let error = scheduler.notes[set.id]?.errors[.prepare]
-            throw Obstacle(
-                error == nil ? .busy : .refused, error ?? "its replicas are being compared")
-        }
-    }
-
-    func requireWhole(_ set: ReplicaSet) throws(Obstacle) {
-        guard set.isWhole else {
-            throw Obstacle(
-                conditions.isWarmingUp ? .busy : .refused,
-                "\(set.members.count) of \(max(set.wanted, set.row.members.count)) replicas are "
-                    + "connected: it must be repaired first")
-        }
-    }
-
-    func requireAllMembers(_ set: ReplicaSet) throws(Obstacle) {
-        guard set.lacksMembers || set.responsive.count < set.members.count else { return }
-        let all = max(set.row.members.count, set.wanted)
-        let isComing = conditions.isWarmingUp || set.missing.contains { $0.absence == .opening }
-        throw Obstacle(
-            isComing ? .busy : .refused,
-            "only \(set.responsive.count) of the \(all) replicas of volume "
-                + "\(set.id) are connected: start the other servers, or repair it first",
-            lastResort:
-                "; if no server is eligible for that, go on without them (weed volume accept \(set.id))"
-        )
-    }
-
-    /// Throws if a merge may still need the tombstones that a compaction drops.
-    func requireCompactable(_ set: ReplicaSet) throws(Obstacle) {
-        if case let site = map.catalog.site.state, site.role == .fenced, let reason = site.refusal()
-        {
-            throw Obstacle(.refused, reason)
-        }
-        if let other = ReplicaEvidence(set).unproven.first(where: { mayHaveUniqueFiles($0, set) }) {
-            throw Obstacle(
-                .refused,
-                "the replica on \(other.server.url) may differ from the members: see weed cluster status"
-            )
-        }
-        if set.row.mode == .compatibility, set.supports(.directives), set.members.count > 1 {
-            throw set.row.hasDiverged
-                ? Obstacle(.refused, "its replicas differ: see weed volume merge \(set.id)")
-                : Obstacle(.busy, "its replicas are being compared")
-        }
-        try requireActive(set)
-    }
-
-    /// Throws unless all members are active; the request waits only if they are about to be.
-    func requireActive(_ set: ReplicaSet) throws(Obstacle) {
-        guard !set.isActive else { return }
-        if let error = scheduler.notes[set.id]?.errors[.reconfigure] {
-            throw Obstacle(.refused, error)
-        }
-        // A lone replica stays inactive until a repair, which a waiting request would hold up.
-        guard set.row.members.count > 1 || set.wanted == 1 else {
-            throw Obstacle(
-                .refused, "volume \(set.id) has only one of its replicas: repair it first")
-        }
-        throw Obstacle(.busy, "its replicas are being reconciled")
-    }
-
-    static func cannotMove(_ server: ConnectedServer) -> String {
-        "\(server.url) does not support moves (it runs SeaweedFS or an earlier release): upgrade "
-            + "it, or use volume.move in the SeaweedFS shell"
-    }
-
-    func requireCatalog(_ set: ReplicaSet) throws(Obstacle) {
-        guard !set.isCatalogEnabled else { return }
-        throw Obstacle(
-            .refused,
-            "replicas are not added or moved until every master runs this release without "
-                + "-holdUpgrade")
     }
 
     /// Returns the member whose removal harms the placement least.

@@ -100,7 +100,7 @@ struct RequestPlanner<Map: ClusterMap> {
         case .join(let server): return try join(server, set)
         case .merge(let server): return try merge(set, including: server)
         case .changeDiskType(let type):
-            try planner.requireWhole(set)
+            try planner.preconditions(of: set).requireWhole()
             let migration = MigrationPlanner(planner: planner, set: set.targeting(type))
             var idle = Job(.move, set, [])
             idle.remark = "it is already on \(DiskTypeName.shown(type))"
@@ -207,7 +207,7 @@ struct RequestPlanner<Map: ClusterMap> {
         guard let member = set.members.first(where: { $0.server.key == key }) else {
             throw Obstacle(.refused, "\(try connected(key).url) has no current replica of it")
         }
-        try planner.checkMovable(set)
+        try planner.preconditions(of: set).requireMovable()
         let set = set.targeting(member.diskType)
         let others = set.members.filter { $0.server.key != key }
         guard let wanted else {
@@ -218,7 +218,7 @@ struct RequestPlanner<Map: ClusterMap> {
         }
         let target = try connected(wanted)
         guard target.supports(.directives) else {
-            throw Obstacle(.refused, Planner<Map>.cannotMove(target))
+            throw Obstacle(.refused, target.lacksMoves)
         }
         if let why = planner.targets.whyIneligible(target, for: set) {
             throw Obstacle(.refused, why)
@@ -243,7 +243,7 @@ struct RequestPlanner<Map: ClusterMap> {
             }
             return Job(.replication, set, [.reconfigure(MemberChange(domain: domain))])
         }
-        try planner.requireAllMembers(set)
+        try planner.preconditions(of: set).requireAllMembers()
         if set.isEncoded, !set.isTiered, replication.copies == 1, set.members.count > 1 {
             throw Obstacle(
                 .refused,
@@ -266,7 +266,7 @@ struct RequestPlanner<Map: ClusterMap> {
         guard set.row.encodings.listed.isEmpty else {
             throw Obstacle(.refused, "an encoded volume needs two replicas")
         }
-        if set.lacksMembers { try planner.requireAllMembers(set) }
+        if set.lacksMembers { try planner.preconditions(of: set).requireAllMembers() }
         guard set.row.mode == .epochs else {
             throw Obstacle(
                 set.canLeaveCompatibility ? .busy : .refused,
@@ -381,8 +381,8 @@ struct RequestPlanner<Map: ClusterMap> {
     }
 
     private func merge(_ set: ReplicaSet, including key: ServerKey?) throws(Obstacle) -> Job {
-        try planner.requireCatalog(set)
-        try planner.requireAllMembers(set)
+        try planner.preconditions(of: set).requireCatalog()
+        try planner.preconditions(of: set).requireAllMembers()
         var all = set.members
         if let key { all.append(try replica(on: key, of: set)) }
         if let legacy = all.first(where: { !$0.supports(.directives) }) {
@@ -439,7 +439,7 @@ struct RequestPlanner<Map: ClusterMap> {
         guard set.members.allSatisfy({ !$0.info.isReadOnly || $0.info.readOnlyCanDelete }) else {
             throw Obstacle(.refused, "volume \(set.id) is read-only")
         }
-        try planner.requireCompactable(set)
+        try planner.preconditions(of: set).requireCompactable()
         guard !set.isEncoded else {
             return Job(.vacuum, set, [.plan(.vacuum(threshold: threshold))], load: .compaction)
         }

@@ -55,7 +55,7 @@ struct Targets<Map: ClusterMap> {
                     !set.members.contains { $0.server.key == server.key }
                 }.map { server -> String in
                     if let reason = whyIneligible(server, for: set) { return reason }
-                    guard server.supports(level) else { return Planner<Map>.cannotMove(server) }
+                    guard server.supports(level) else { return server.lacksMoves }
                     return wanted.contains { $0.key == server.key }
                         ? "\(server.url) could take one replica, but the others would have no place"
                         : Targets.misplaced(server)

@@ -49,7 +49,7 @@ struct UnwritableReplicas<Map: ClusterMap> {
             note.hasReached(since + delay, now: now), note.mayTry(.placement, now: now),
             let member = set.members.first(where: isWorthMoving),
             !set.members.contains(where: planner.map.isDrained),
-            (try? planner.checkMovable(set)) != nil
+            (try? planner.preconditions(of: set).requireMovable()) != nil
         else { return nil }
         let set = set.targeting(member.diskType)
         // Only a failing disk endangers the replica, and so may cost another disk its headroom.

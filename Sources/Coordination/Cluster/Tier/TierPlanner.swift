@@ -10,10 +10,12 @@ struct TierPlanner<Map: ClusterMap> {
     let planner: Planner<Map>
     let set: ReplicaSet
 
+    private var preconditions: Preconditions<Map> { planner.preconditions(of: self.set) }
+
     /// Returns the job, or throws if the volume cannot be tiered now.
     func tier() throws(Obstacle) -> Job {
         guard !set.isTiered else { return try completion() }
-        try planner.require(.tiers, for: "tiering")
+        try preconditions.require(.tiers, for: "tiering")
         let members = try EncodingPlanner(planner: planner, set: set).sources()
         try requireStore()
         // Tiering is the way out of full disks, so without room the garbage is uploaded too.
@@ -87,9 +89,9 @@ struct TierPlanner<Map: ClusterMap> {
             return job
         }
         try requireStore()
-        try planner.requireRebasable(set)
+        try preconditions.requireRebasable()
         for base in set.bases where base.shards == nil {
-            try planner.requireReadable(base, of: set)
+            try preconditions.requireReadable(base)
         }
         return Job(.tier, set, [.plan(.completion)], load: .compaction)
     }
