@@ -115,14 +115,15 @@ extension Volume {
     /// An older epoch than another member's then proves that the replica is behind. The sync waits
     /// until now, so that a restart needs none for idle volumes. Blocks.
     ///
-    /// - Throws: If the device has lost the epoch. A lack of space or descriptors is left to the
+    /// - Throws: If the device does not store the epoch. A lack of space or descriptors is left to the
     ///   next call, because a full disk must still take deletes.
     func syncReplicaFile() throws(DiskError) {
         let store = replicaFileStore
         let written = store.writtenEpochs.load(ordering: .acquiring)
         guard written > store.syncedEpochs.load(ordering: .acquiring) else { return }
+        // A sync cannot make up for a failed write, nor for a failed sync, but a new write can.
+        try? rewriteLostReplicaFile()
         do throws(DiskError) {
-            // A sync cannot make up for a failed write, nor for a failed sync.
             if let failure = store.failure.withLock({ $0 }) { throw failure }
             try environment.disk.open(paths.replica, .readWrite).sync()
             if !store.isNameSynced.load(ordering: .acquiring) {

@@ -150,27 +150,43 @@ import Testing
 
     @Test func aSyncThatMeetsALostReplicaFileNeedsNoRestart() throws {
         let (disk, bench, volume) = try make()
-        var file = ReplicaFile(directory: 1, wasActive: true)
-        file.hasUsedEpochs = true
-        file.epoch = 7
-        disk.fail(.write, ".replica", code: EIO)
-        #expect(throws: NeedleError.self) {
-            try volume.updateReplicaFile {
-                $0 = file
-                return false
-            }
-        }
-        disk.heal()
+        let file = loseReplicaFile(of: volume, on: disk)
         #expect(throws: NeedleError.self) {
             try volume.sync(volume.state.withLock { $0.generation.data })
         }
         #expect(volume.info.isReadOnly)
+        disk.heal()
         while FailedAppend.tick(volume) { try volume.settle() }
         #expect(ReplicaFile(reading: bench.paths, on: disk, lastAppend: .max) == file)
         try volume.put(50, [1])
         try volume.checkpoint()
         try check(volume)
         volume.close()
+    }
+
+    @Test func aPutAfterTheDiskHasRecoveredStoresALostReplicaFile() throws {
+        let (disk, bench, volume) = try make()
+        let file = loseReplicaFile(of: volume, on: disk)
+        disk.heal()
+        try volume.put(50, [1])
+        #expect(ReplicaFile(reading: bench.paths, on: disk, lastAppend: .max) == file)
+        #expect(!volume.info.isReadOnly)
+        volume.close()
+    }
+
+    /// Stores an epoch on a disk that fails all writes of the replica file until it is healed.
+    private func loseReplicaFile(of volume: Volume, on disk: FaultyDisk) -> ReplicaFile {
+        var file = ReplicaFile(directory: 1, wasActive: true)
+        file.hasUsedEpochs = true
+        file.epoch = 7
+        disk.fail(.write, ".replica", code: EIO, forever: true)
+        #expect(throws: NeedleError.self) {
+            try volume.updateReplicaFile {
+                $0 = file
+                return false
+            }
+        }
+        return file
     }
 
     @Test func aVolumeThatCannotBeSyncedIsNotCreated() throws {

@@ -169,7 +169,7 @@ import Testing
 
     /// The member's old epoch would make it lose to a snapshot that lacks the change.
     @Test(arguments: [false, true])
-    func aMemberWhoseDiskLostItsEpochAcknowledgesNothing(atSync: Bool) {
+    func aMemberAcknowledgesNothingWithoutItsEpochOnDisk(atSync: Bool) {
         World.play(racks: [2], seeds: 1...1) { world in
             let id = try world.makeVolume(1, on: [0, 1])
             let disk = world.machines[0].disk
@@ -177,7 +177,11 @@ import Testing
             world.machines[0].server?.suspend(id)
             try world.run(for: second)
             if atSync { disk.state.withLock { $0.failNextSync = EIO } }
-            try world.expect(try !world.attempt(0, in: id, on: 0), "the write to fail")
+            let isAcknowledged = try world.attempt(0, in: id, on: 0)
+            guard !atSync else { return try world.expect(!isAcknowledged, "the write to fail") }
+            let volume = try #require(world.machines[0].server?.volumes[id])
+            let stored = ReplicaFile(reading: volume.paths, on: disk, lastAppend: .max)
+            try world.expect(isAcknowledged && stored == volume.replicaFile, "the epoch on disk")
         }
     }
 
