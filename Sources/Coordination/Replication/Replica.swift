@@ -26,9 +26,14 @@ final class Replica: Sendable {
                 assert(
                     status.phase != .active || [.active, .fenced].contains(oldValue.phase),
                     "only a fenced replica becomes active")
+                if status.phase.isServing { isUncompared = status.phase == .compatibility }
                 signal.raise()
             }
         }
+        /// Whether the replica comes from compatibility mode, where even a witness may be stale.
+        ///
+        /// A fence does not end that, because the comparison with the other replicas only follows it.
+        var isUncompared = false
         /// Whether the masters keep no catalog, and so manage no epochs; changes are then
         /// replicated as in SeaweedFS.
         var isUnmanaged = false

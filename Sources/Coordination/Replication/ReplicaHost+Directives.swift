@@ -219,7 +219,11 @@ extension ReplicaHost {
                 state.status.phase = .inactive
             }
             state.standby = standby
-            guard !standby.isMember else { return }
+            guard !standby.isMember else {
+                // A lone member is never activated, and a witness gets this only in a committed epoch.
+                state.isUncompared = false
+                return
+            }
             state.status.isWitness = false
             // Count the disk write below as an in-flight change, so that a newer fence waits for
             // it. Otherwise the write could overwrite the state that a later activation stores.

@@ -11,6 +11,15 @@ extension ReplicaHost {
         return phase ?? (Replica.isAlone(volume) ? .single : .compatibility)
     }
 
+    /// Returns whether a replica has every acknowledged change, so that it may say that a file is absent.
+    package func isCurrent(_ volume: Volume) -> Bool {
+        guard readRule(of: volume) == .local, !volume.isIncomplete,
+            let replica = replica(volume) ?? volume.successor.flatMap(replica)
+        else { return false }
+        let isUncompared = replica.state.withLock { $0.isUnmanaged ? nil : $0.isUncompared }
+        return isUncompared.map(!) ?? Replica.isAlone(volume)
+    }
+
     /// Returns the addresses of the other members in this replica's epoch.
     ///
     /// Returns `nil` if there are none, or if this replica is not a witness. A result therefore

@@ -188,10 +188,7 @@ package final class BucketHost: Sendable {
 
     /// Throws if the replica may lack an acknowledged change, which would show as an absent or old name.
     private func requireCurrent(_ volume: Volume) throws {
-        guard
-            replicas.readRule(of: volume) != .local || volume.isIncomplete
-                || replicas.phase(of: volume) == .compatibility
-        else { return }
+        guard !replicas.isCurrent(volume) else { return }
         throw BucketError(
             .unavailable, "this replica of volume \(volume.id) is not known to be current")
     }

@@ -23,6 +23,7 @@ final class BucketLosses {
         var appliedAt: [UInt64: Ticks] = [:]
         /// When the latest acknowledged change was applied, before which all versions are superseded.
         var floor: Ticks = -1
+        var acknowledged: [(tag: UInt64, appliedAt: Ticks)] = []
     }
 
     private unowned let site: BucketSite
@@ -73,11 +74,13 @@ final class BucketLosses {
 
     // MARK: What should be stored
 
+    private func record(of change: BucketChange) -> NameRecord? {
+        guard case .bytes(let bytes) = change.content?.body else { return nil }
+        return try? NameRecord(decoding: bytes)
+    }
+
     func noteApplied(_ change: BucketChange) {
-        var record: NameRecord?
-        if case .bytes(let bytes) = change.content?.body {
-            record = try? NameRecord(decoding: bytes)
-        }
+        let record = record(of: change)
         if let name = record?.name, !name.isEmpty { names[change.id.key] = name }
         changes[change.id.volume, default: [:]][change.id.key, default: Changes()].appliedAt[
             record?.tag ?? 0] = world.now
@@ -87,6 +90,8 @@ final class BucketLosses {
         guard let floor = changes[volume.id]?[change.id.key]?.floor, let bucket = volume.kind.bucket
         else { return }
         changes[volume.id]?[change.id.key]?.floor = max(floor, appliedAt)
+        changes[volume.id]?[change.id.key]?.acknowledged.append(
+            (record(of: change)?.tag ?? 0, appliedAt))
         if change.id.key == RecordKey.descriptor, floor < 0 { namesVolumes[bucket] = volume.id }
     }
 
@@ -137,6 +142,34 @@ final class BucketLosses {
             server.volumes[file.volume].flatMap { server.peek(file.key, in: $0) } != nil
         }
         return isKept ? nil : exceptions[file.volume]
+    }
+
+    /// Returns the tags of all records in a replica's data file, if an exception applies to its volume.
+    func storedTags(of id: VolumeID, on server: Server) -> Set<UInt64>? {
+        guard exceptions[id] != nil, let volume = server.volumes[id] else { return nil }
+        return server.outage.bypassed {
+            var tags = Set<UInt64>()
+            var log = VolumeLog(volume)
+            while let step = try? log.read() {
+                if let record = log.data(of: step).flatMap({ try? NameRecord(decoding: $0) }) {
+                    tags.insert(record.tag)
+                }
+            }
+            return tags
+        }
+    }
+
+    /// Returns the exception by which the object that a name had at a time is not among `stored`, if that is so.
+    ///
+    /// The present records do not show this loss if the name has been deleted since.
+    func loss(of name: [UInt8], at time: Ticks, in id: VolumeID, stored: Set<UInt64>) -> Excuse? {
+        let earlier = changes[id]?[RecordKey.object(name)]?.acknowledged.filter {
+            $0.appliedAt <= time
+        }
+        guard let tag = earlier?.max(by: { $0.appliedAt < $1.appliedAt })?.tag, tag != 0,
+            !stored.contains(tag)
+        else { return nil }
+        return exceptions[id]
     }
 
     /// Returns whether a failed check of a name, or of a whole bucket, is due to a loss, and counts that.

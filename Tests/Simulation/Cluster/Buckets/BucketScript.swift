@@ -31,12 +31,12 @@ final class BucketScript: @unchecked Sendable {
 
     /// Runs a script, which must pass, and once for each of `plants`, which must break its invariant.
     static func play(
-        replication: UInt8 = 1, catching plants: [BucketPlant] = [],
+        machines: Int = 3, replication: UInt8 = 1, catching plants: [BucketPlant] = [],
         sourceLocation: SourceLocation = #_sourceLocation,
         _ script: @escaping @Sendable (BucketScript) throws -> Void
     ) {
         for plant in [nil] + plants {
-            World.play(racks: [3], seeds: 1...1, sourceLocation: sourceLocation) { world in
+            World.play(racks: [machines], seeds: 1...1, sourceLocation: sourceLocation) { world in
                 let run = BucketScript(world, replication: replication, plant: plant)
                 do {
                     try run.perform { try await BucketLife($0.bucket).create() }

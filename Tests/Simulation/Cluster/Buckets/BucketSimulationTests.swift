@@ -6,6 +6,7 @@ import BucketMessages
 import Buckets
 import Cluster
 import Model
+import ReplicaControl
 import Testing
 
 @testable import DiskSupport
@@ -28,6 +29,12 @@ private let content = Array("part".utf8)
 
     /// Only every fifth seed has destructive faults, and every tenth erasure coding.
     @Test(arguments: [UInt64(5), 9]) func rarerKindsOfSeedsHold(_ seed: UInt64) {
+        #expect(ClusterSimulationTests.run(seed..<seed + 1, .buckets).failures.map(\.seed) == [])
+    }
+
+    /// In these seeds, every member is put back to a time before an object that was deleted later.
+    @Test(arguments: [UInt64(1_500_553), 1_700_413])
+    func aRewindNeedNotKnowWhatEveryMemberHasLost(_ seed: UInt64) {
         #expect(ClusterSimulationTests.run(seed..<seed + 1, .buckets).failures.map(\.seed) == [])
     }
 
@@ -205,6 +212,44 @@ private let content = Array("part".utf8)
                 try run.perform { try await $0.get(name) }
                 try run.perform { try await $0.list() }
             }
+        }
+    }
+
+    /// Two servers need no lease, which the leader would refuse in compatibility mode.
+    @Test func aStaleReplicaDeniesNoNameWhileNewMastersCompareIt() {
+        BucketScript.play(machines: 2) { run in
+            let world = run.world
+            let stale = world.machines[0]
+            stale.takeBackup()
+            try run.perform { try await $0.put(name) }
+            world.machines[1].stop()
+            stale.backup.map(stale.restore)
+            world.recoverMasters(from: MasterState())
+            stale.start()
+            try world.wait(for: "the adoption") { stale.server?.status(1)?.phase == .compatibility }
+            world.machines[1].start()
+            let server = try #require(stale.server)
+            let read = HostRequest(.read(RecordKey.object(name)), in: 1, of: BucketRun.buckets[0])
+            try world.wait(for: "the fence") { server.status(1)?.phase == .fenced }
+            while server.status(1)?.phase == .fenced {
+                let reply = try? world.finish { try await run.site.perform(read, on: server) }
+                try world.expect(reply?.records.isEmpty != true, "the object or an error")
+                try world.run(for: millisecond)
+            }
+        }
+    }
+
+    @Test func anAcceptedReplicaServesNamesWithoutASecondOne() {
+        BucketScript.play(machines: 2) { run in
+            let world = run.world
+            try run.perform { try await $0.put(name) }
+            for machine in world.machines { machine.stop() }
+            world.recoverMasters(from: MasterState())
+            world.machines[0].start()
+            try world.run(for: 30 * second)
+            for id: VolumeID in [1, 2] { try world.perform(.accept(nil), for: id) }
+            try world.run(for: 30 * second)
+            try run.perform { try await $0.get(name) }
         }
     }
 

@@ -12,6 +12,8 @@ final class RewindChecker: @unchecked Sendable {
         /// The version that it has tried to install, or `nil` if it has found nothing to do.
         let version: NameHistory.Version?
         let span: ClosedRange<Ticks>
+        /// The exception by which no replica that the rewind has read has the version of that time.
+        var loss: Excuse?
     }
 
     private unowned let site: BucketSite
@@ -61,7 +63,7 @@ final class RewindChecker: @unchecked Sendable {
             claims.append(
                 Claim(
                     name: .init(bucket: bucket, name: name), time: time, version: nil,
-                    span: began...world.now))
+                    span: began...world.now, loss: watched.loss(of: name, at: time)))
         }
         return outcomes.value
     }
@@ -83,9 +85,9 @@ final class RewindChecker: @unchecked Sendable {
                         had($0.new, in: then) && had($0.new, in: claim.span)
                     })
             world.coverage.count("checked claims of rewinds")
-            guard !isRight, !site.losses.excuses(claim.name.name, in: claim.name.bucket) else {
-                continue
-            }
+            guard !isRight,
+                !site.losses.excuses(claim.name.name, in: claim.name.bucket, or: claim.loss)
+            else { continue }
             let deed = claim.version.map { "installs version \($0) of" } ?? "passes over"
             site.checker.fail(
                 12, in: claim.name.bucket,
@@ -106,6 +108,9 @@ private final class WatchedRewind: BucketEnvironment, @unchecked Sendable {
     private let noteInstall: Install
     /// The version of each record that the rewind has read, by its tag.
     private var versions: [UInt64: NameHistory.Version] = [:]
+    /// The tags in the data file of each replica that has sent its history under an exception.
+    private var storedTags: [String: Set<UInt64>?] = [:]
+    private var namesVolume: VolumeID = 0
 
     init(_ request: GatewayRequest, _ bucket: BucketName, noteInstall: @escaping Install) {
         self.request = request
@@ -131,12 +136,29 @@ private final class WatchedRewind: BucketEnvironment, @unchecked Sendable {
             let reply = try await request.send(
                 message, to: server, timeout: timeout, silenceTimeout: silenceTimeout)
             for record in reply.records { versions[record.tag] = version(of: record) }
+            if case .scanHistory = message.operation { noteHistory(of: message.volume, on: server) }
             change?.end(.acknowledged, at: site.world.now)
             return reply
         } catch {
             change?.end(error.kind == .unknown ? .unknown : .refused, at: site.world.now)
             throw error
         }
+    }
+
+    private func noteHistory(of id: VolumeID, on address: String) {
+        guard storedTags[address] == nil else { return }
+        namesVolume = id
+        storedTags[address] = .some(
+            site.world.machine(at: address).server.flatMap {
+                site.losses.storedTags(of: id, on: $0)
+            })
+    }
+
+    /// Returns the exception by which all replicas that have sent their history lack a name's version.
+    func loss(of name: [UInt8], at time: Ticks) -> Excuse? {
+        let files = storedTags.values.compactMap(\.self)
+        guard !files.isEmpty, files.count == storedTags.count else { return nil }
+        return site.losses.loss(of: name, at: time, in: namesVolume, stored: Set(files.joined()))
     }
 
     private func begin(_ operation: HostRequest.Operation) -> NameHistory.Change? {
