@@ -23,6 +23,7 @@ from cells import check, run
 from local_cluster import Cluster, run_scenarios
 from loop_disk import Disk, enter_private_mounts
 from skips import skip
+from tmpfs import mount_tmpfs
 
 PAGE = (ROOT / "docs/operations/filer.md").read_text()
 FILER_PORT, GATEWAY_PORT = 8888, 8333
@@ -53,7 +54,7 @@ class Machine(Cluster):
         self.environment |= {"PATH": f"{self.base}/bin:{os.environ['PATH']}", "AWS_EC2_METADATA_DISABLED": "true"}
         for path in "/srv", "/etc/postgresql", "/var/log/postgresql", "/var/run/postgresql":
             Path(path).mkdir(exist_ok=True)
-            run(["mount", "-t", "tmpfs", "tmpfs", path])
+            mount_tmpfs(path)
             self.cleanups.callback(run, ["umount", "--lazy", path])
         self.disk = Disk(self.base / "disk", "ext4")
         self.cleanups.callback(self.switch_off)

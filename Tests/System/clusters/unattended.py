@@ -19,6 +19,7 @@ from harness import say
 from local_cluster import Cluster, run_scenarios
 from loop_disk import Disk, enter_private_mounts
 from skips import skip
+from tmpfs import mount_tmpfs
 
 OCTETS = {"Content-Type": "application/octet-stream"}
 
@@ -57,7 +58,7 @@ class Site(Cluster):
 
     def server_of(self, megabytes):
         server = self.new_server()
-        run(["mount", "-t", "tmpfs", "-o", f"size={megabytes}m", "tmpfs", str(server.directory)])
+        mount_tmpfs(server.directory, megabytes)
         self.cleanups.callback(run, ["umount", "--lazy", str(server.directory)])
         return server
 

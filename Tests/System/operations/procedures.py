@@ -21,6 +21,7 @@ from local_cluster import Cluster, run_scenarios
 from loop_disk import Disk, enter_private_mounts
 from recorded_section import PAGES, RecordedSection, replace_all
 from skips import skip
+from tmpfs import mount_tmpfs
 
 
 class Example(Cluster):
@@ -66,7 +67,7 @@ class Example(Cluster):
         node.terminate()
         saved = node.directory.rename(self.base / "saved")
         node.directory.mkdir()
-        run(["mount", "-t", "tmpfs", "-o", "size=200m", "tmpfs", str(node.directory)])
+        mount_tmpfs(node.directory, 200)
         self.cleanups.callback(run, ["umount", "--lazy", str(node.directory)])
         shutil.copytree(saved, node.directory, dirs_exist_ok=True, ignore=shutil.ignore_patterns("space.reserve"))
         node.start()
@@ -209,7 +210,7 @@ def readable_disk(lab, files):
 def unmounted_disk(lab, files):
     disk = set_up_disk(lab, files)
     with lab.stopped(lab.third):
-        run(["mount", "-t", "tmpfs", "tmpfs", str(disk.path)])
+        mount_tmpfs(disk.path)
     with lab.section("A directory is missing or empty") as section:
         section.wait(1)
         with lab.stopped(lab.third):

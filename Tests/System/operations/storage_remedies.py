@@ -23,6 +23,7 @@ from mirror import can_mount
 from remedies import Operator
 from remedy_table import follows
 from skips import skip
+from tmpfs import mount_tmpfs
 
 SHARDS = ROOT / "Tests/Fixtures/seaweedfs-shards"
 
@@ -200,7 +201,7 @@ def uneven_space(lab, ledger):
     lab.start(0, flags=["-balanceIntervalSeconds=0", "-volumeSizeLimitMB=8"])
     *full, empty = servers = [lab.new_server("-minFreeSpace=10MiB") for _ in range(3)]
     for server in servers:
-        run(["mount", "-t", "tmpfs", "-o", f"size={400 if server is empty else 100}m", "tmpfs", str(server.directory)])
+        mount_tmpfs(server.directory, 400 if server is empty else 100)
         lab.cleanups.callback(run, ["umount", "--lazy", str(server.directory)])
     lab.join(*full)
     ledger.query += "&replication=001"

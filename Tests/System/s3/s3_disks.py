@@ -42,6 +42,7 @@ from remedy_table import follows
 from s3_client import S3
 from s3_drills import MIB, Objects, Site, manual
 from skips import skip
+from tmpfs import mount_tmpfs
 
 PAGE = "operations/disks.md"
 # Every wait for a missing disk that these checks rule out is longer than this.
@@ -90,7 +91,7 @@ class Machines(Site):
         """Returns the server of Tests/Fixtures/release-0.7, on empty file systems at its paths."""
         disks = [FIXTURE_ROOT / f"disk{number}" for number in range(3)]
         for path in FIXTURE_ROOT, *disks:
-            path.mkdir(exist_ok=True), run(["mount", "-t", "tmpfs", "tmpfs", str(path)]), (path / "weed").mkdir()
+            path.mkdir(exist_ok=True), mount_tmpfs(path), (path / "weed").mkdir()
         (FIXTURE_ROOT / "weed").rmdir()
         self.cleanups.callback(run, ["umount", "--lazy", str(FIXTURE_ROOT)])
         node = self.machine([disk / "weed" for disk in disks])
@@ -238,7 +239,7 @@ def crowded(lab, random):
         node.words.remove("-volume.minFreeSpace=1MiB")
         return lab.boot(node)
     for disk in (disks := lab.directories(4)):
-        disk.mkdir(parents=True), run(["mount", "-t", "tmpfs", "-o", "size=100m", "tmpfs", str(disk)]), (disk / "weed").mkdir()
+        disk.mkdir(parents=True), mount_tmpfs(disk, 100), (disk / "weed").mkdir()
         lab.cleanups.callback(run, ["umount", "--lazy", str(disk)])
     node = start(3)
     objects, rounds = Objects(lab, node.s3, random), iter(range(9999))

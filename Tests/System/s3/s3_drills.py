@@ -43,6 +43,7 @@ from loop_disk import Disk, enter_private_mounts
 from recorded_section import replace_all
 from s3_client import AWS_VARIABLES, S3, GatewayCluster
 from skips import skip
+from tmpfs import mount_tmpfs
 
 MIB = 1 << 20
 # A result that takes longer than this has waited for the gateway's retries, which last 20 s.
@@ -255,7 +256,7 @@ def full(lab, random):
     disks = [lab.base / "disk1", lab.base / "disk2"]
     for disk in disks:
         disk.mkdir()
-        run(["mount", "-t", "tmpfs", "-o", "size=64m", "tmpfs", str(disk)])
+        mount_tmpfs(disk, 64)
         lab.cleanups.callback(run, ["umount", "--lazy", str(disk)])
         # The harness lowers `-minFreeSpace`, but the manual's promise is for the default.
         server = lab.new_server(f"-dir={disk}/weed")
@@ -311,7 +312,7 @@ def one_closed(lab, random):
     lab.start(2, flags=["-defaultReplication=002"])
     disk = lab.base / "disk"
     disk.mkdir()
-    run(["mount", "-t", "tmpfs", "-o", "size=256m", "tmpfs", str(disk)])
+    mount_tmpfs(disk, 256)
     lab.cleanups.callback(run, ["umount", "--lazy", str(disk)])
     lab.join(third := lab.new_server(f"-dir={disk}/weed"))
     objects = Objects(lab, s3 := S3(lab.gateway().port), random)

@@ -34,6 +34,7 @@ from local_cluster import run_scenarios
 from loop_disk import enter_private_mounts
 from s3_client import AWS_VARIABLES, S3, GatewayCluster
 from skips import skip
+from tmpfs import mount_tmpfs
 
 MIB = 1 << 20
 FIXTURES = ROOT / "Tests/Fixtures/buckets"
@@ -256,7 +257,7 @@ def room(lab, random):
     if not CAN_MOUNT:
         return skip("s3-rewind room", "it needs the right to mount")
     (disk := lab.base / "disk").mkdir()
-    run(["mount", "-t", "tmpfs", "-o", "size=128m", "tmpfs", str(disk)])
+    mount_tmpfs(disk, 128)
     try:
         lab.start(0)
         lab.join(lab.new_server(f"-dir={disk}/weed"))
