@@ -174,7 +174,7 @@ extension HeartbeatClient {
             }
             responded.set()
             if let site = SiteState(words: message.site) { state.withLock { $0.site = site } }
-            state.withLock { $0.hasThirdServer = message.hasThirdServer_p }
+            state.withLock { $0.serverCount = Int(message.serverCount) }
             if message.acceptsDeltas { responded.acceptsDeltas.store(true, ordering: .releasing) }
             if message.resendFullVolumeList {
                 responded.wantsFullList.store(true, ordering: .releasing)

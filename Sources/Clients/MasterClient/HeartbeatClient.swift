@@ -110,7 +110,7 @@ public final class HeartbeatClient: Sendable {
         var report: ServerReport?
         /// The role in a mirror that the leader has last named.
         var site = SiteState()
-        var hasThirdServer = false
+        var serverCount = 0
         var memory: ClusterMemory
         /// Whether a task is persisting `memory`; that task also picks up later changes.
         var isRemembering = false
@@ -179,7 +179,7 @@ public final class HeartbeatClient: Sendable {
 
     var site: SiteState { state.withLock { $0.site } }
 
-    var hasThirdServer: Bool { state.withLock { $0.hasThirdServer } }
+    var serverCount: Int { state.withLock { $0.serverCount } }
 
     /// The cluster's id, recovery number and masters, as last learned.
     public var memory: ClusterMemory { state.withLock { $0.memory } }

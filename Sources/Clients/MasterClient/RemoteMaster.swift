@@ -44,7 +44,7 @@ public struct RemoteMaster: MasterPeer {
             masters: memory.masters.isEmpty ? [membership.master.http] : memory.masters,
             closedDirectories: membership.closedDirectories)
         reply.site = heartbeat.site
-        reply.hasThirdServer = heartbeat.hasThirdServer
+        reply.serverCount = heartbeat.serverCount
         return reply
     }
 

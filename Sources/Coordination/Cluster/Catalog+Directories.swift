@@ -2,10 +2,16 @@ package import Allocation
 import Model
 
 extension Catalog {
-    /// Whether the directories belong to three servers or more.
-    package var hasThirdServer: Bool {
+    /// The number of servers that the directories belong to, or 4 if there are more.
+    ///
+    /// Leases need no higher count, and each change of it is sent to every server.
+    package var serverCount: Int {
         var urls = Set<String>()
-        return directories.values.contains { urls.insert($0.url).inserted && urls.count > 2 }
+        for directory in directories.values {
+            urls.insert(directory.url)
+            if urls.count == 4 { break }
+        }
+        return urls.count
     }
 
     /// Returns the rows of the directories that are not connected.

@@ -36,8 +36,8 @@ package final class ReplicaHost: Sendable {
     /// Serializes this server's client changes per key, so that they do not supersede each other.
     let coordinated = KeyQueues()
     let monitor: PeerMonitor
-    /// Whether the leader knows three volume servers or more.
-    let hasThirdServer = Atomic(false)
+    /// The number of volume servers that the leader knows, or 4 if there are more.
+    let serverCount = Atomic(0)
     /// Serializes the version check and disk write of each key.
     private let applying = KeyQueues()
     private let table: Mutex<Table>
@@ -83,9 +83,9 @@ package final class ReplicaHost: Sendable {
     /// The leases on names.
     package var leases: Leases { Leases(host: self) }
 
-    /// Notes from a heartbeat response whether two replicas have a third server to go on with.
-    package func follow(hasThirdServer: Bool) {
-        self.hasThirdServer.store(hasThirdServer, ordering: .relaxed)
+    /// Notes from a heartbeat response how many servers could take the place of a member.
+    package func follow(serverCount: Int) {
+        self.serverCount.store(serverCount, ordering: .relaxed)
     }
 
     /// Obeys a role in a mirror from now on, unless a newer one is known; calls must not overlap.

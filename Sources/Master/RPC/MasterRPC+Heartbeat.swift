@@ -79,7 +79,7 @@ extension MasterRPC {
     }
 
     /// Sends another response whenever the list of masters, the catalog's authority (its id), the
-    /// role in a mirror or the server's drained directories change, or a third server comes or goes.
+    /// role in a mirror, the server's drained directories or the count of servers change.
     private func sendChanges(
         after greeted: Greeted, on connection: ConnectionID,
         _ response: RPCWriter<MasterPb_HeartbeatResponse>
@@ -90,7 +90,7 @@ extension MasterRPC {
             func isOutdated() -> Bool {
                 ![sent.masters, []].contains(core.masters.memberNames)
                     || core.catalogAuthority != sent.catalogAuthority || core.siteWords != sent.site
-                    || core.hasThirdServer != sent.hasThirdServer_p
+                    || core.serverCount != sent.serverCount
                     || core.shared.withLock { $0.topology.drainedDirectories(of: greeted.server) }
                         != Set(sent.closedDirectories)
             }
@@ -305,7 +305,7 @@ extension MasterCore {
             ?? consensus.state.catalog.authority
     }
 
-    fileprivate var hasThirdServer: Bool { consensus.state.catalog.hasThirdServer }
+    fileprivate var serverCount: UInt32 { UInt32(consensus.state.catalog.serverCount) }
 
     fileprivate var siteWords: [UInt64] { shared.withLock { $0.topology.catalog.site.state }.words }
 
@@ -342,7 +342,7 @@ extension MasterCore {
             $0.catalogAuthority = catalogAuthority
             $0.acceptsDeltas = true
             $0.site = siteWords
-            $0.hasThirdServer_p = hasThirdServer
+            $0.serverCount = serverCount
             guard let gateway = configuration.metricsGateway else { return }
             $0.metricsAddress = gateway.url
             $0.metricsIntervalSeconds = UInt32(gateway.intervalSeconds)

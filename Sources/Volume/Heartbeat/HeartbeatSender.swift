@@ -268,7 +268,7 @@ extension VolumeService {
     }
 
     private func take(_ reply: ReportReply) {
-        replicas.follow(hasThirdServer: reply.hasThirdServer)
+        replicas.follow(serverCount: reply.serverCount)
         state.withLock { state in
             state.volumeSizeLimit = reply.volumeSizeLimit
             state.masters = reply.masters

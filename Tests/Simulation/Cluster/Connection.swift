@@ -27,7 +27,7 @@ final class Connection: @unchecked Sendable {
         let authority: UInt64
         let site: SiteState
         let drainedDirectories: Set<String>
-        let hasThirdServer: Bool
+        let serverCount: Int
     }
 
     private static let clusterID = "simulated"
@@ -191,7 +191,7 @@ final class Connection: @unchecked Sendable {
         let response = Response(
             authority: leader.catalog.authority, site: leader.catalog.site.state,
             drainedDirectories: leader.topology.drainedDirectories(of: id),
-            hasThirdServer: world.buckets != nil && leader.catalog.hasThirdServer)
+            serverCount: world.buckets == nil ? 0 : leader.catalog.serverCount)
         guard dueResponse != nil || response != lastResponse else { return }
         let asksForList = dueResponse.take()?.asksForList == true
         lastResponse = response

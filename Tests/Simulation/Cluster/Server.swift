@@ -328,7 +328,7 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
         obey(response.site)
         let authority = response.authority
         host.follow(authority == 0 ? .withoutCatalog : .catalog(authority: authority))
-        host.follow(hasThirdServer: response.hasThirdServer)
+        host.follow(serverCount: response.serverCount)
         reporter.closedDirectories = response.drainedDirectories
         statusChanged()
     }

@@ -22,12 +22,15 @@ final class LeaseRound: Sendable {
     private let completion: @Sendable (Bool) -> Void
     private let progress: Mutex<Progress>
 
-    /// Asks for a confirmation; without `members`, only the leader is asked.
+    /// Asks `members`, of which `needed` must confirm; without any, only the leader is asked.
     static func run(
-        _ request: LeaseRequest, members: [String], _ environment: any ReplicaEnvironment,
+        _ request: LeaseRequest, members: [String], needed: Int,
+        _ environment: any ReplicaEnvironment,
         _ completion: @escaping @Sendable (Bool) -> Void
     ) {
-        let round = LeaseRound(request, members: members.count, environment, completion)
+        let round = LeaseRound(
+            request, Progress(needed: needed, pendingMembers: members.count), environment,
+            completion)
         guard !members.isEmpty else { return round.askLeader() }
         environment.after(memberTime) { round.askLeader() }
         for member in members {
@@ -41,14 +44,13 @@ final class LeaseRound: Sendable {
     }
 
     private init(
-        _ request: LeaseRequest, members: Int, _ environment: any ReplicaEnvironment,
+        _ request: LeaseRequest, _ progress: Progress, _ environment: any ReplicaEnvironment,
         _ completion: @escaping @Sendable (Bool) -> Void
     ) {
         self.request = request
         self.environment = environment
         self.completion = completion
-        // An epoch needs two members, so all but one of the others include one of any later pair.
-        progress = Mutex(Progress(needed: max(1, members - 1), pendingMembers: members))
+        self.progress = Mutex(progress)
     }
 
     private func askLeader() {

@@ -8,6 +8,7 @@ package struct Leases: Sendable {
     let host: ReplicaHost
 
     private var environment: any ReplicaEnvironment { host.environment }
+    private var serverCount: Int { host.serverCount.load(ordering: .relaxed) }
 
     /// Returns whether a witness is certain to have every change that was acknowledged before this call.
     package func cover(_ volume: Volume) async -> Bool {
@@ -16,7 +17,9 @@ package struct Leases: Sendable {
         return await withCheckedContinuation { continuation in
             replica.lease.cover(environment) { completion in
                 let members = replica.state.withLock { $0.peers }
-                LeaseRound.run(request(of: replica), members: members, environment, completion)
+                LeaseRound.run(
+                    request(of: replica), members: members,
+                    needed: neededConfirmations(of: members.count), environment, completion)
             } _: {
                 continuation.resume(returning: $0)
             }
@@ -56,11 +59,19 @@ package struct Leases: Sendable {
     ///
     /// A single replica is fenced before it gets a second. Of two servers, neither can go on alone.
     private func needsLease(_ replica: Replica) -> Bool {
-        let hasThirdServer = host.hasThirdServer.load(ordering: .relaxed)
+        let hasThirdServer = serverCount > 2
         return replica.state.withLock { state in
             !state.isUnmanaged && state.status.phase != .single
                 && (hasThirdServer || state.peers.count > 1)
         }
+    }
+
+    /// Returns how many of the other members must confirm, so that no later epoch lacks all of these.
+    ///
+    /// An epoch needs two members. Among three servers, any two include one of them. A fourth server
+    /// lets any single member go on with a new replica.
+    private func neededConfirmations(of others: Int) -> Int {
+        max(1, serverCount > 3 ? others : others - 1)
     }
 
     private func request(of replica: Replica) -> LeaseRequest {

@@ -129,8 +129,8 @@ public struct ReportReply: Sendable, Hashable {
     /// Ids of the server's directories that are being drained.
     public var closedDirectories: Set<String>
     package var site = SiteState()
-    /// Whether the cluster has three volume servers or more.
-    package var hasThirdServer = false
+    /// The number of volume servers in the cluster, as far as the leader counts them.
+    package var serverCount = 0
 
     /// Creates a response.
     public init(

@@ -262,7 +262,7 @@ public struct MasterPb_HeartbeatResponse: WireMessage {
     public var catalogAuthority: UInt64 = 0
     public var acceptsDeltas = false
     public var site: [UInt64] = []
-    public var hasThirdServer_p = false
+    public var serverCount: UInt32 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -283,7 +283,7 @@ public struct MasterPb_HeartbeatResponse: WireMessage {
         case 1005: try reader.read(&catalogAuthority)
         case 1006: try reader.read(&acceptsDeltas)
         case 1007: try reader.read(&site)
-        case 1008: try reader.read(&hasThirdServer_p)
+        case 1008: try reader.read(&serverCount)
         default: reader.keep()
         }
     }
@@ -304,7 +304,7 @@ public struct MasterPb_HeartbeatResponse: WireMessage {
         writer.write(1005, catalogAuthority)
         writer.write(1006, acceptsDeltas)
         writer.write(1007, site)
-        writer.write(1008, hasThirdServer_p)
+        writer.write(1008, serverCount)
     }
 }
 

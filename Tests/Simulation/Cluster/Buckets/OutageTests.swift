@@ -2,6 +2,8 @@ import Allocation
 import BucketMessages
 import Locks
 import Model
+import Needles
+import ReplicaControl
 import TestSupport
 import Testing
 
@@ -86,6 +88,35 @@ private let masters = Array(Network.firstMaster..<Network.nodes)
                 try run.world.run(for: 400 * millisecond)
                 server.connection = connection
             }
+        }
+    }
+
+    /// The third member goes on with a new replica, and so needs neither of the other two.
+    @Test func twoReplicasThatAreCutOffTogetherDoNotConfirmEachOther() {
+        BucketScript.play(machines: 4, replication: 2) { run in
+            let world = run.world
+            try run.perform { try await $0.put(name) }
+            let cutOff = Array(world.holders(of: 1).prefix(2))
+            let others = (0..<4).filter { !cutOff.contains($0) }
+            let reader = try run.makeReader()
+            let writer = run.client().request.gateway.node
+            world.network.separate(
+                cutOff + [reader.node], from: others + masters + [writer], until: .max)
+            // Only a new leader reads the setting, and notices at once who is missing.
+            world.settings.repairDelay = .seconds(5)
+            world.elect(after: 0)
+            try world.wait(for: "a new replica") {
+                others.allSatisfy { world.machines[$0].server?.status(1)?.phase == .active }
+            }
+            _ = try run.start { try await $0.delete(name) }
+            try world.run(for: 60 * second)
+            try world.expect(
+                world.machines[others[0]].server?.volumes[1]?.isLive(RecordKey.object(name))
+                    == false,
+                "the delete")
+            let read = try world.outcome(
+                of: world.start { try await GatewayClient(reader, BucketRun.buckets[0]).list() })
+            try world.expect((try? read.get()) == nil, "no listing")
         }
     }
 
