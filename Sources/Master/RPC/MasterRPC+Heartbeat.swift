@@ -305,7 +305,11 @@ extension MasterCore {
             ?? consensus.state.catalog.authority
     }
 
-    fileprivate var serverCount: UInt32 { UInt32(consensus.state.catalog.serverCount) }
+    /// The first two servers change nothing for leases, so they cause no further response.
+    fileprivate var serverCount: UInt32 {
+        let count = consensus.state.catalog.serverCount
+        return count > 2 ? UInt32(count) : 0
+    }
 
     fileprivate var siteWords: [UInt64] { shared.withLock { $0.topology.catalog.site.state }.words }
 
