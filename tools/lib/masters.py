@@ -10,6 +10,7 @@ import threading
 import time
 
 from cluster import Process
+from freeze import freeze
 from harness import LOOPBACK, Client, fail
 
 CLONE_NEWNET = 0x40000000
@@ -79,7 +80,8 @@ class Server:
             self.process.process.send_signal(number)
 
     def pause(self):
-        self.signal(signal.SIGSTOP)
+        if self.is_running():
+            freeze(self.pid)
 
     def resume(self):
         self.signal(signal.SIGCONT)

@@ -121,6 +121,7 @@ def quick() -> list[Step]:
         Step("setup", "tools/setup --quick", prepares=True),
         Step("runner", "Tests/System/project/runner.py", ("setup",), Lane.SIDE),
         Step("scripts", "Tests/System/project/scripts.py", ("setup",), Lane.SIDE),
+        Step("harnesses", "Tests/System/project/harnesses.py", ("setup",), Lane.SIDE),
         Step("openapi-routes", "Tests/System/clients/openapi_routes.py", ("setup",), Lane.SIDE),
         BUILD,
         BUILD_TESTS,
@@ -235,8 +236,8 @@ def system() -> list[Step]:
     # This program has the tests of the simulation that ran last.
     optimized_plants = swift_tests(LONG_PLANT_TESTS, program=".build-cluster/release/weedPackageTests.xctest")
     checks = {path.stem: str(path.relative_to(ROOT)) for path in sorted((ROOT / "Tests/System").glob("*/*.py"), key=lambda path: path.name)
-              if path.parent.name != "lib" and path.stem not in ("backup_reports", "file_systems", "runner", "library", "openapi_routes", "s3_rules", "scripts",
-                                   "thread_sanitizer", "upgrade")}
+              if path.parent.name != "lib" and path.stem not in ("backup_reports", "file_systems", "harnesses", "runner", "library", "openapi_routes", "s3_rules",
+                                   "scripts", "thread_sanitizer", "upgrade")}
     checks |= {name: f"Tests/System/{name}" for name in [
         "cache-check", "cluster-check", "crash-images", "hostile-clients", "kill-loop", "masters-check", "memory-check",
         "metrics-check", "move-check", "package-check", "real-input"]}

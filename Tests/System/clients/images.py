@@ -31,6 +31,7 @@ import processes
 import profiles
 import skips
 import unit_filter
+from freeze import freeze
 from harness import Server, assign, multipart
 from local_cluster import Cluster
 from pictures import ORIENTATION, blank_png, describe, encode, oriented, quarters
@@ -267,7 +268,7 @@ class Containment(ServerTest):
         worker = self.worker()
         os.kill(worker, signal.SIGTERM)
         self.assertEqual(self.worker(), worker)
-        os.kill(worker, signal.SIGSTOP)
+        freeze(worker)
         self.server.kill()
         self.server.start()
         self.cluster.wait("the end of the worker", lambda: not os.path.exists(f"/proc/{worker}") or processes.stat(worker)[0] == "Z")
@@ -322,7 +323,7 @@ class SeveralServers(ServerTest):
     def test_abandoned_upload_does_not_overwrite_a_later_one(self):
         fid, worker, data = self.assign("&rack=a"), self.worker(), oriented(quarters(), 8)
         head = f"PUT /{fid} HTTP/1.1\r\nHost: a\r\nContent-Type: image/jpeg\r\nContent-Length: {len(data)}\r\n\r\n"
-        os.kill(worker, signal.SIGSTOP)
+        freeze(worker)
         with socket.create_connection(("127.0.0.1", self.server.volume_port), timeout=60) as first:
             first.sendall(head.encode() + data)
             first.shutdown(socket.SHUT_WR)

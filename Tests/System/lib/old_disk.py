@@ -5,6 +5,7 @@ import signal
 import threading
 import time
 
+from freeze import freeze
 from harness import Client, assign, fail, say, upload
 
 
@@ -50,7 +51,7 @@ class OldDisk:
     def kill_in_upload(self):
         """It has a long file that nobody else has, and means to bring the others to that."""
         partner = self.server(next(p for p in locations(self.master, self.volume) if p != self.port))
-        partner.process.send_signal(signal.SIGSTOP)
+        freeze(partner.process.pid)
         sender = threading.Thread(target=self.try_upload)
         sender.start()
         directory = next(f[5:] for f in self.victim.command if f.startswith("-dir="))

@@ -21,9 +21,7 @@ import contextlib
 import gzip
 import http.client
 import json
-import os
 import re
-import signal
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -416,11 +414,9 @@ def long(lab, random):
         sender.fetch = lambda *request: connection.request(*request)
         sender.send(method, path, body, **options)
         return connection
-    os.kill(lab.servers[0].pid, signal.SIGSTOP)
+    lab.servers[0].pause()
     with contextlib.ExitStack() as stack:
-        stack.callback(os.kill, lab.servers[0].pid, signal.SIGCONT)
-        # On a busy machine, some threads would still answer for a moment.
-        lab.wait("the freeze", lambda: all(") T " in path.read_text() for path in Path(f"/proc/{lab.servers[0].pid}/task").glob("*/stat")))
+        stack.callback(lab.servers[0].resume)
         pending = {name: begin(via, "PUT", f"pics/{name}", headers={"x-amz-copy-source": "pics/a"}) for name, via in (routes | {"left": s3}).items()}
         pending["missing"] = begin(s3, "PUT", "pics/missing", headers={"x-amz-copy-source": "pics/none"})
         pending["parts"] = begin(s3, "POST", "pics/parts", document, query=query)
