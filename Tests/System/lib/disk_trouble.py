@@ -10,6 +10,8 @@ import shutil
 import subprocess
 import time
 
+import tmpfs
+from cells import Fault
 from harness import ROOT, Client, Scratch, Server, assign, say, upload
 
 TMPFS_BYTES = 96 << 20
@@ -47,13 +49,10 @@ class Store:
 
 def mount_tmpfs(path, size=TMPFS_BYTES):
     os.makedirs(path)
-    command = ["mount", "-t", "tmpfs", "-o", f"size={size}", "weed-test", path]
     try:
-        done = subprocess.run(command, capture_output=True, text=True)
-    except OSError as error:
+        tmpfs.mount_tmpfs(path, size >> 20)
+    except (OSError, Fault) as error:
         return str(error)
-    if done.returncode != 0:
-        return done.stderr.strip() or "mount failed"
     atexit.register(subprocess.run, ["umount", "-l", path])
     return None
 
