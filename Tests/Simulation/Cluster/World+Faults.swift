@@ -196,6 +196,7 @@ extension World {
         case .clockStep:
             oracle.haveClocksStepped = true
             machine.clockOffset = pick(-Oracle.clockError...Oracle.clockError)
+            tell("the clock of s\(machine.number) is off by \(machine.clockOffset) µs")
         case .changeWithoutEpoch:
             guard let server = machine.server, server.isAlive, server.volumes[id] != nil,
                 oracle.volumes[id]?.isPublished == true

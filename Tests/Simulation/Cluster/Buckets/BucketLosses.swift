@@ -60,12 +60,18 @@ final class BucketLosses {
         }
     }
 
-    func noteMerge(of id: VolumeID) {
+    func noteMerge(of id: VolumeID, from sources: [ReplicaPeer], at server: Server) {
         // Chunks never change, so a merge of data can at most bring back unused ones.
         guard let history = world.oracle.volumes[id],
             CollectionKind(world.name(of: id).collection).holdsNames
         else { return }
-        if world.leader?.scheduler.running[id]?.kind == .merge
+        let machines = [server.machine] + sources.map { world.machine(at: $0.address.http) }
+        let late = history.row?.resumption?.late ?? []
+        // A late replica has older versions too, but they win only if one of these clocks is wrong.
+        let canLateReplicaWin =
+            machines.contains { late.contains($0.directory) }
+            && machines.contains { $0.clockOffset != 0 }
+        if world.leader?.scheduler.running[id]?.kind == .merge || canLateReplicaWin
             || (world.oracle.haveClocksStepped && !history.rolledBack.isEmpty)
         {
             note(.mergeByClocks, for: id)

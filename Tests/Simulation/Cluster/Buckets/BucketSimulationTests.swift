@@ -38,6 +38,13 @@ private let content = Array("part".utf8)
         #expect(ClusterSimulationTests.run(seed..<seed + 1, .buckets).failures.map(\.seed) == [])
     }
 
+    /// In this seed, a clock that is 9 s behind dates a delete before the put that a late replica has.
+    @Test func aLateReplicaCanWinByAWrongClock() {
+        let outcome = ClusterSimulationTests.run(918..<919, .buckets)
+        #expect(outcome.failures.map(\.seed) == [])
+        #expect(outcome.coverage.counts["names that need an exception"] == 1)
+    }
+
     // MARK: Repair
 
     @Test func anUndeletedObjectOutlivesTheLateDeleteOfItsChunks() {
