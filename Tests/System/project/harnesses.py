@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Tests that the faults which the system checks inject have taken effect when their functions return. It needs no build."""
+"""Tests that a server which a check has paused runs no thread. It needs no build."""
 
 import sys
 import tempfile
