@@ -162,7 +162,9 @@ def steps(lab, random):
     for fields in ["-encodeAfter=1s", "-shards=4+2"], ["-tierAfter=1s"]:
         lab.take_step("s3*", *fields)
         lab.await_names("002")
-        lab.stop(server := lab.servers[0])
+        # An upload after the encode begins a volume with one replica, and tiering adds none, so that server has to stay.
+        needed = [member for volume in lab.volumes("s3_") if lab.row(volume)["replication"] == "000" for member in lab.members(volume)]
+        lab.stop(server := next(server for server in lab.servers if server not in needed))
         read_all(s3, objects)
         lab.join(server), lab.healthy()
         replaced, deleted, orphaned = kept.pop(0), kept.pop(0), kept.pop(0)
