@@ -2,7 +2,8 @@
 """Checks large and many buckets, and prints their costs.
 
     few, many   the processor time of each request at a hundredth of S3_OBJECTS and at all of them; `many` also checks the listings
-                through a restart, a vacuum and a move, and prints the longest time that a change has taken during each
+                through a restart, a vacuum and a move, prints the longest time that a change has taken during each, and checks
+                that the moved replica has every acknowledged put
     upkeep      the processor time and memory of a check and of a sweep of S3_OBJECTS
     rewind      the same for the plan of a rewind, after each of S3_OBJECTS was overwritten
     idle        the processor time of an idle cluster, without buckets and with S3_BUCKETS
@@ -84,6 +85,12 @@ def page(s3, first):
     check(re.findall(rb"<Key>(\d+)", body) == [b"%09d" % number for number in range(first, min(COUNT, first + 1000))], f"the page at {first} is wrong")
 
 
+def check_names(s3, prefix, expected):
+    """Checks that exactly these objects have the prefix."""
+    listed = s3.names("many", prefix=prefix)
+    check(listed == sorted(expected), f"{prefix}* lacks {sorted(expected - set(listed))[:5]}, and should not have {sorted(set(listed) - expected)[:5]}")
+
+
 def start(lab, count, **options):
     """Starts a cluster with a bucket of this size."""
     lab.timeout = 1800
@@ -109,8 +116,8 @@ def fill(lab, count):
 
 
 def during(lab, s3, random, what, event):
-    """Runs an event under steady changes, each of which the next listing must show."""
-    is_over, changes, listings = threading.Event(), [], []
+    """Runs an event under steady changes, each of which the next listing must show. Returns the names of the objects that it leaves."""
+    is_over, changes, listings, written = threading.Event(), [], [], set()
 
     def change(method, name):
         began = time.monotonic()
@@ -119,7 +126,9 @@ def during(lab, s3, random, what, event):
 
     def keep_changing():
         while not is_over.wait(0.01):
-            change("PUT", f"steady/{random.randrange(100_000)}")
+            name = f"steady/{random.randrange(100_000)}"
+            change("PUT", name)
+            written.add(name)
 
     def keep_listing():
         while not is_over.wait(0.2):
@@ -140,6 +149,7 @@ def during(lab, s3, random, what, event):
         for task in tasks:
             task.result()
     say(f"{what}, {time.monotonic() - began:.0f} s: {len(changes)} changes took at most {max(changes):.2f} s, and {len(listings)} listings {max(listings):.1f} s")
+    return written
 
 
 def replace(lab, server):
@@ -152,15 +162,22 @@ def replace(lab, server):
 def events(lab, s3, random):
     (names,) = lab.volumes("s3names_")
     stays, leaves = lab.members(names)[:2]
-    during(lab, s3, random, "checkpoints", lambda: send(lab, s3, "put", 2 * NEW, COUNT, CHECKPOINT))
-    during(lab, s3, random, "a restart", lambda: (lab.stop(stays), lab.join(stays)))
-    during(lab, s3, random, "a vacuum", lambda: lab.run("volume vacuum -garbageThreshold=0", names))
-    during(lab, s3, random, "a move", lambda: replace(lab, leaves))
+    written = during(lab, s3, random, "checkpoints", lambda: send(lab, s3, "put", 2 * NEW, COUNT, CHECKPOINT))
+    written |= during(lab, s3, random, "a restart", lambda: (lab.stop(stays), lab.join(stays)))
+    written |= during(lab, s3, random, "a vacuum", lambda: lab.run("volume vacuum -garbageThreshold=0", names))
+    written |= during(lab, s3, random, "a move", lambda: replace(lab, leaves))
     # Only the replica that the move has made is left to answer.
     lab.stop(stays)
     lab.wait("its index", lambda: s3.get("many"))
     for first in range(0, COUNT, 1000):
         page(s3, first)
+    check_names(s3, "steady/", written)
+    check_names(s3, "probe/", set())
+    for first in NEW, 2 * NEW:
+        names = [f"{number:09}" for number in range(first, first + CHECKPOINT)]
+        check_names(s3, names[0][0], set(names))
+        for name in random.sample(names, 500):
+            check(s3.get(f"many/{name}") == name.rjust(32).encode(), f"{name} has other content")
     lab.join(stays)
 
 
