@@ -219,6 +219,8 @@ def mixed(cluster, ledger):
         master.kill()
         master.words[0] = binary
         master.start()
+        # The leader needs a moment to miss a follower, so only the new process can show that it has started.
+        cluster.wait("the master", lambda: cluster.request(master.port, "/cluster/status").json().get("Leader"))
         cluster.wait("a healthy cluster", lambda: cluster.run("status"))
 
     old = os.path.abspath(os.environ["OLD_WEED"])
