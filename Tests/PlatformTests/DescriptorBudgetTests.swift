@@ -23,6 +23,19 @@ import Testing
         #expect(left(for: .request, limit: limit, files: 20) == reserve / 4)
     }
 
+    /// The largest holder may even claim to be a server, and still leaves room for other clients.
+    @Test(arguments: [(256, 20), (1024, 20), (1024, 900), (4096, 20), (65_536, 20)])
+    func oneHolderLeavesRoomForOthers(_ limit: Int, _ files: Int) {
+        func allows(_ next: Int, _ use: DescriptorBudget.Use, held: Int) -> Bool {
+            DescriptorBudget.allows(
+                CInt(next), for: use, limit: limit, connections: next - files, held: held)
+        }
+        var next = files
+        while allows(next, .peer, held: next - files) { next += 1 }
+        #expect(allows(next, .client, held: 0) && allows(next + 1, .client, held: 1))
+        #expect(next - files > (limit - files) * 2 / 5)
+    }
+
     @Test func clientsGetHalfOfWhatManyVolumesLeave() {
         #expect(left(for: .client, limit: 1024, files: 984) == 20)
     }

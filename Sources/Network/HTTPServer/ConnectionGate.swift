@@ -56,7 +56,9 @@ struct ConnectionGate: Sendable {
     private let contexts: PerLoop<LoopContext>
     private let limit: Int
     private let logger: Logger
-    private let open = ConnectionCount()
+    private let clients = ConnectionCount()
+    /// The connections that came when their client had no place left among ``clients``.
+    private let surplus = ConnectionCount()
 
     init(contexts: PerLoop<LoopContext>, limit: Int, logger: Logger) {
         self.contexts = contexts
@@ -66,18 +68,18 @@ struct ConnectionGate: Sendable {
 
     /// Sets a new connection up, or closes it when there is no room even for a peer.
     func begin(_ connection: Connection) {
-        let surplus = open.enter() - limit
-        guard surplus <= ConnectionGate.peerConnections else {
-            open.leave()
+        let hasPlace = clients.enter(connection, limit: limit)
+        guard hasPlace || surplus.enter(connection, limit: ConnectionGate.peerConnections) else {
             noteRefusal(limitText)
             return connection.close()
         }
-        let handler = ConnectionHandler(connection, shared: contexts[connection.loop]) { [open] in
-            open.leave()
+        let count = hasPlace ? clients : surplus
+        let handler = ConnectionHandler(connection, shared: contexts[connection.loop]) {
+            count.leave()
         }
-        guard surplus > 0 || connection.admittedAs == .peer else { return }
+        guard !hasPlace || connection.admittedAs == .peer else { return }
         handler.probation = Probation(
-            self, cause: surplus > 0 ? limitText : "\(SocketError.noDescriptor)")
+            self, cause: hasPlace ? "\(SocketError.noDescriptor)" : limitText)
         connection.loop.after(ConnectionGate.probationTime) { [weak handler] in
             guard let handler, handler.phase != .closed, let probation = handler.probation else {
                 return
@@ -92,15 +94,22 @@ struct ConnectionGate: Sendable {
         logger.warning("connections refused", metadata: ["reason": reason])
     }
 
-    private var limitText: String { "the limit is \(limit) connections per port" }
+    private var limitText: String {
+        "the limit is \(limit) connections per port, of which one client may have seven eighths"
+    }
 }
 
 /// Counts open connections over all event loops.
 private final class ConnectionCount: Sendable {
     private let count = Atomic(0)
 
-    /// Increments the count, and returns its new value.
-    func enter() -> Int { count.wrappingAdd(1, ordering: .relaxed).newValue }
+    /// Counts a connection if its client's share of `limit` has room, and returns whether it has.
+    func enter(_ connection: Connection, limit: Int) -> Bool {
+        let fits = connection.fits(
+            asOneOf: count.wrappingAdd(1, ordering: .relaxed).newValue, limit: limit)
+        if !fits { leave() }
+        return fits
+    }
 
     func leave() {
         count.wrappingSubtract(1, ordering: .relaxed)

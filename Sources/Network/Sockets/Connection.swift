@@ -22,6 +22,8 @@ public final class Connection {
     var localName: String?
     /// Whom the descriptor of an accepted connection may serve; `nil` for a dialed one.
     package internal(set) var admittedAs: DescriptorBudget.Use?
+    /// The number of connections that the client already had when this one was accepted.
+    var heldByClient = 0
     /// Whether the descriptor may be kept for a request's outgoing call; ask right after dialing.
     package var fitsRequestBudget: Bool { DescriptorBudget.allows(descriptor, for: .request) }
 
@@ -326,7 +328,7 @@ public final class Connection {
         endpoint?.release(self)
         loop.remove(self)
         if let script { script.close() } else { Glibc.close(descriptor) }
-        if admittedAs != nil { DescriptorBudget.countConnections(-1) }
+        if admittedAs != nil { ConnectionHolders.count(-1, for: peer.address) }
         filling = ByteBuffer()
         outgoing.drop()
         loop.ended.append(self)

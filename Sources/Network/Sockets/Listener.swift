@@ -140,15 +140,17 @@ private final class Acceptor {
             var port: UInt16 = 0
             let socket = unsafe weed_accept(descriptor, &bytes, &port)
             if socket >= 0 {
-                let isClient = DescriptorBudget.allows(socket, for: .client)
-                guard isClient || DescriptorBudget.allows(socket, for: surplusUse) else {
+                let peer = PeerName(bytes, port: port)
+                let held = ConnectionHolders.held(by: peer.address)
+                let isClient = DescriptorBudget.allows(socket, for: .client, held: held)
+                guard isClient || DescriptorBudget.allows(socket, for: surplusUse, held: held)
+                else {
                     close(socket)
                     tell(.noDescriptor)
                     continue
                 }
-                let peer = PeerName(bytes, port: port)
                 if !peer.address.isLoopback { pacing?.resume(on: socket) }
-                handOut(socket, peer, as: isClient ? .client : surplusUse)
+                handOut(socket, peer, as: isClient ? .client : surplusUse, held: held)
                 continue
             }
             switch errno {
@@ -160,12 +162,14 @@ private final class Acceptor {
         return true
     }
 
-    private func handOut(_ socket: CInt, _ peer: PeerName, as use: DescriptorBudget.Use) {
-        DescriptorBudget.countConnections(1)
+    private func handOut(_ socket: CInt, _ peer: PeerName, as use: DescriptorBudget.Use, held: Int)
+    {
+        ConnectionHolders.count(1, for: peer.address)
         let loop = loops.next()
         loop.execute { [accept] in
             let connection = Connection(descriptor: socket, peer: peer, loop: loop)
             connection.admittedAs = use
+            connection.heldByClient = held
             accept(connection)
             connection.begin()
         }

@@ -22,16 +22,21 @@ package enum DescriptorBudget {
     private static let connections = Atomic(0)
 
     /// Returns whether the new `descriptor` may stay open.
-    package static func allows(_ descriptor: CInt, for use: Use) -> Bool {
+    ///
+    /// A caller that already holds `held` connections must leave as many further descriptors, up to a
+    /// second reserve. The largest holder therefore stops while all others still get in.
+    package static func allows(_ descriptor: CInt, for use: Use, held: Int = 0) -> Bool {
         allows(
             descriptor, for: use, limit: Shortage.descriptorLimit,
-            connections: connections.load(ordering: .relaxed))
+            connections: connections.load(ordering: .relaxed), held: held)
     }
 
-    static func allows(_ descriptor: CInt, for use: Use, limit: Int, connections: Int) -> Bool {
+    static func allows(
+        _ descriptor: CInt, for use: Use, limit: Int, connections: Int, held: Int = 0
+    ) -> Bool {
         // If volumes have taken most descriptors, connections still get half of the rest.
         let reserve = min(max(limit / 8, 16), 2048, connections)
-        return limit - Int(descriptor) - 1 >= reserve * use.rawValue / 8
+        return limit - Int(descriptor) - 1 >= reserve * use.rawValue / 8 + min(held, reserve)
     }
 
     /// Counts accepted connections: 1 when one opens, and -1 when it closes.

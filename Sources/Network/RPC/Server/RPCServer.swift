@@ -72,8 +72,10 @@ public final class RPCServer: Sendable {
         }
         // Send nothing until the client does, since it may not speak HTTP/2.
         socket.events = connection
-        guard count <= connectionLimit else {
-            logger.warning("more than \(connectionLimit) gRPC connections: closing a new one")
+        guard socket.fits(asOneOf: count, limit: connectionLimit) else {
+            logger.warning(
+                "closing a new gRPC connection: the limit is \(connectionLimit), of which one client "
+                    + "may have seven eighths")
             return socket.close()
         }
     }
