@@ -2,6 +2,7 @@ package import ClusterClient
 import Glibc
 import Model
 import ReplicaControl
+import Sockets
 import WireMessages
 
 extension AdminSession {
@@ -86,10 +87,5 @@ extension AdminSession {
     }
 
     /// The name of this machine, for messages elsewhere.
-    package static var hostName: String {
-        var name = [CChar](repeating: 0, count: 256)
-        guard unsafe gethostname(&name, name.count - 1) == 0 else { return "unknown host" }
-        return String(
-            decoding: name.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
-    }
+    package static var hostName: String { MachineName.plain ?? "unknown host" }
 }

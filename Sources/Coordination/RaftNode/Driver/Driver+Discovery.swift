@@ -1,4 +1,3 @@
-import Glibc
 import Log
 import Model
 import Platform
@@ -64,10 +63,6 @@ extension BootstrapSettings {
             return IPAddress(host) == nil && host.lowercased() != "localhost"
         }
         machineHosts = ["localhost", "127.0.0.1", "::1"] + OwnAddresses.all.map(\.address)
-        var name = [CChar](repeating: 0, count: 256)
-        guard unsafe gethostname(&name, name.count - 1) == 0 else { return }
-        let text = String(
-            decoding: name.prefix { $0 != 0 }.map(UInt8.init(bitPattern:)), as: UTF8.self)
-        machineHosts += text.lowercased().split(separator: ".").prefix(1).map(String.init)
+        if let name = MachineName.short { machineHosts.append(name.lowercased()) }
     }
 }
