@@ -231,8 +231,8 @@ let package = Package(
         confined("Network/HTTPClient", ["Bytes", "HTTPServer", "Locks", "Model", "Sockets"]),
         confined(
             "Network/HTTPServer",
-            ["Bytes", "Locks", "Log", "Metrics", "Model", "Platform", "Sockets"]),
-        library("Network/Access", ["Digests", "Locks", "Platform", "Sockets"]),
+            ["Access", "Bytes", "Locks", "Log", "Metrics", "Model", "Platform", "Sockets"]),
+        library("Network/Access", ["Digests", "Locks", "Model", "Platform", "Sockets"]),
         confined("Network/Sockets", ["Bytes", "COpenSSL", "CPosix", "Locks", "Platform"]),
         cold("Protocol/AdminDocuments", ["Model", "ReplicaControl"]),
         library("Protocol/BucketMessages", ["Bytes", "Digests", "Model"]),
@@ -288,7 +288,7 @@ let package = Package(
         ),
 
         // MARK: Tests
-        tests("AccessTests", ["Access", "Digests", "Sockets"]),
+        tests("AccessTests", ["Access", "Digests", "Model", "Sockets"]),
         tests("AdminDocumentsTests", ["AdminDocuments", "Model", "ReplicaControl"]),
         tests(
             "BackupTests",
@@ -338,7 +338,9 @@ let package = Package(
             ]),
         tests("ConsoleTests", ["Bytes", "Console", "HTTPServer"]),
         tests("HTTPClientTests", ["Bytes", "HTTPClient", "HTTPServer", "Locks", "Log", "Sockets"]),
-        tests("HTTPServerTests", ["Bytes", "HTTPServer", "Locks", "Log", "Platform", "Sockets"]),
+        tests(
+            "HTTPServerTests",
+            ["Access", "Bytes", "HTTPServer", "Locks", "Log", "Platform", "Sockets"]),
         tests("ImagesTests", ["Bytes", "Images", "Locks", "Log", "Model", "TestSupport"]),
         tests("LMDBTests", ["LMDB", "Locks", "TestSupport"]),
         tests("LogTests", ["Locks", "Log"]),

@@ -70,33 +70,23 @@ import Testing
         #expect(granted(policy, Caller("127.0.0.1")) == [.anyone, .read, .join])
     }
 
-    @Test func enforcementIsTheDefaultOnlyInANewClusterWithSettings() {
-        var plain = policy()
-        var listed = policy("10.0.0.1")
-        #expect(
-            !plain.isEnforced(.join, inNewCluster: true)
-                && !listed.isEnforced(.join, inNewCluster: false))
-        #expect(listed.isEnforced(.join, inNewCluster: true))
-        plain.readTokens = TokenKeys(key: "k", lifetime: 10)
-        #expect(plain.isEnforced(.join, inNewCluster: true))
-        plain.enforces = false
-        listed.enforces = true
-        #expect(
-            !plain.isEnforced(.join, inNewCluster: true)
-                && listed.isEnforced(.join, inNewCluster: false))
-    }
-
-    @Test func aNewClusterThatServesS3EnforcesAssignsUnlessToldOtherwise() {
-        var plain = policy()
-        func enforced(inNewCluster: Bool) -> [Permission] {
-            [.assign, .join, .lookUp].filter {
-                plain.isEnforced($0, inNewCluster: inNewCluster, servesS3: true)
-            }
+    @Test(arguments: [Caller.Doubt.proxy, .webPage, .foreignHost("a.example")])
+    func aProxyOrBrowserDoesNotLendItsAddress(doubt: Caller.Doubt) {
+        var caller = Caller("127.0.0.1", hasCertificate: true)
+        caller.doubt = doubt
+        func overHTTP(_ policy: AccessPolicy) -> [Permission] {
+            granted(policy, caller).filter { !$0.needsEnforcement }
         }
-        #expect(enforced(inNewCluster: true) == [.assign])
-        #expect(enforced(inNewCluster: false) == [])
-        plain.enforces = false
-        #expect(enforced(inNewCluster: true) == [])
+        var plain = policy()
+        var listed = policy("127.0.0.1")
+        #expect(overHTTP(plain) == [.anyone, .read] && overHTTP(listed) == [.anyone, .read])
+        // The white list names the machine of a browser, but not those of a proxy's clients.
+        listed.writeTokens = TokenKeys(key: "k", lifetime: 10)
+        #expect(listed.grants(.write, to: caller) == (doubt != .proxy))
+        plain.isInsecure = true
+        #expect(plain.admits(caller))
+        caller.isBarred = true
+        #expect(overHTTP(plain) == [.anyone, .read] && overHTTP(listed) == [.anyone, .read])
     }
 
     @Test func recentCallersAreBoundedAndLoggedRarely() {

@@ -46,7 +46,7 @@ import Testing
     }
 
     @Test func issuedTokensExpireAndNameTheirBearer() throws {
-        let issued = keys.sign(file + "_7", now: 100)
+        let issued = keys.sign(file, now: 100)
         #expect(refusal(issued, now: 109) == nil && refusal(issued, now: 110) != nil)
         #expect(refusal(TokenKeys(key: "secret", lifetime: 0).sign(file), now: 1e12) == nil)
         #expect(try keys.verify(issued, for: file, now: 100) == .client)
@@ -55,6 +55,19 @@ import Testing
             #expect(keys.sign(text) == nil)
         }
         #expect(TokenKeys().sign(file) == nil)
+    }
+
+    @Test func aTokenCoversOnlyTheIdsThatItWasIssuedFor() {
+        let suffixes = [
+            "", "_0", "_1", "_2.jpg", "_3", "_7", "_18446744073709551616", "_1_2", "_x",
+        ]
+        func covered(_ token: String?) -> [String] {
+            suffixes.filter { (try? keys.verify(token, for: "/" + file + $0, now: 100)) != nil }
+        }
+        #expect(covered(keys.sign(file, now: 100)) == ["", "_0"])
+        #expect(covered(keys.sign(file, count: 3, now: 100)) == ["", "_0", "_1", "_2.jpg"])
+        #expect(covered(keys.sign(file + "_7", now: 100)) == ["_7"])
+        #expect(covered(token(#"{"fid":"3,01637037d6"}"#)) == suffixes)
     }
 
     @Test func neighbouringStepsOfARotationAcceptEachOther() {
@@ -75,7 +88,7 @@ import Testing
         "/3,01637037d6", "/3,01637037d6_2.jpg", "/3%2C01637037d6", "/3/01637037d6_1/name.jpg",
         "3,01637037d6",
     ]) func everyFormOfAPathHasOneSubject(path: String) {
-        #expect(TokenKeys.subject(of: path) == file)
+        #expect(TokenKeys.parts(of: path).subject == file)
     }
 
     @Test func keysAreNotPrinted() {

@@ -159,6 +159,7 @@ spec:
             - "-ip.bind=::"
             - -whiteList=10.0.0.0/8,fd00::/8,127.0.0.1,::1
             - -guard.enforce=true
+            - -allowedHosts=weed,weed.$(NAMESPACE),weed.$(NAMESPACE).svc,weed.$(NAMESPACE).svc.cluster.local
             - -peers=weed-master-0.weed-master.$(NAMESPACE).svc:9333,weed-master-1.weed-master.$(NAMESPACE).svc:9333,weed-master-2.weed-master.$(NAMESPACE).svc:9333
             - -defaultReplication=001
           ports:

@@ -15,7 +15,7 @@ info:
 
     | Permission | Granted to |
     |---|---|
-    | `anyone` | Everyone. Callers that are not admitted see file ids without their cookies, as `3,01xxxxxxxx`. |
+    | `anyone` | Everyone. Callers that are not admitted see file ids without their cookies, as `3,01xxxxxxxx`, and no names of buckets. |
     | `read` | Everyone. With a read key, only the holders of a read token. |
     | `write` | Admitted callers. With a write key they need a write token too, and without a white list the token suffices. |
     | `admin` | Admitted callers. |
@@ -23,8 +23,9 @@ info:
     With a white list, exactly its addresses are admitted. Without one, the server's own machine and callers with a verified
     client certificate are admitted, or everyone with `-insecure`. With TLS, use `https` on the same ports.
 
-    A web page's request gets 403 on the master's routes that change something, except `assign` and `submit`, unless the page is
-    of the same origin. On a volume server, it gets 403 on every route with a fixed path whose permission is not `anyone`.
+    A request that an untrusted proxy has forwarded is not admitted. A browser gets 403 for whatever changes something, unless it
+    has a token for that file, and for whatever needs admission if it comes from another page or under an unknown host name.
+    A GET that administers gets 403 under such a name from any client.
 
     ## Conventions
 
@@ -1629,7 +1630,7 @@ components:
       description: >-
         A token for one file, from the `Authorization` header of `assign` or `lookup`. By default, write tokens last 10 s and read
         tokens 60 s. An application that has the key can sign its own with HS256, HS384 or HS512, the claim `fid`, and optionally
-        `exp` and `nbf`. A token has at most 8 KiB. With `weed_upload` in place of `fid`, it only uploads a new file, within the
+        `exp`, `nbf` and `weed_count`. Without the last, it covers `fid_1` and all further suffixes. A token has at most 8 KiB. With `weed_upload` in place of `fid`, it only uploads a new file, within the
         optional `weed_max_bytes` and the array `weed_types`.
     queryToken: {type: apiKey, in: query, name: jwt, description: The same token. It takes precedence over the header.}
     cookieToken: {type: apiKey, in: cookie, name: AT, description: The same token. It counts only without the other two.}
@@ -1745,7 +1746,7 @@ components:
       name: readDeleted
       in: query
       description: >-
-        Reads a deleted file, until its volume is vacuumed. With `-readDeleted=writers`, it is ignored on `-port.public` and for
+        Reads a deleted file, until its volume is vacuumed. Without `-readDeleted=anyone`, it is ignored on `-port.public` and for
         callers who may not write.
       schema: {type: boolean}
     proxied:
@@ -1893,7 +1894,7 @@ components:
     isManifest:
       name: cm
       in: query
-      description: Marks the file as a `ChunkManifest`. With a read key, only admitted callers may upload one.
+      description: Marks the file as a `ChunkManifest`. Only admitted callers may upload one.
       schema: {type: boolean}
     assemble:
       name: cm

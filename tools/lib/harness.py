@@ -238,8 +238,8 @@ class Client:
 
     def request(self, method, path, body=None, headers=None, sink=None):
         """`sink`, when given, gets the body in pieces, and the answer's body stays empty."""
-        head = f"{method} {path} HTTP/1.1\r\nHost: {self.host}:{self.port}\r\n"
-        for name, value in (headers or {}).items():
+        head = f"{method} {path} HTTP/1.1\r\n"
+        for name, value in {"Host": f"{self.host}:{self.port}", **(headers or {})}.items():
             head += f"{name}: {value}\r\n"
         if body is not None:
             head += f"Content-Length: {len(body)}\r\n"

@@ -194,7 +194,8 @@ def full() -> list[Step]:
             "s3-mirror": "Tests/System/s3/s3_mirror.py --only recreated,takeover,snapshot",
             "s3-rules": "Tests/System/s3/s3_rules.py --only replication,quota",
             "s3-safety": "Tests/System/s3/s3_safety.py --only key_file,uploads,downloads,listings,thumbnails,logs",
-            "access": "Tests/System/security/access.py s3_port_alone behind_proxy strangers",
+            "access": "Tests/System/security/access.py s3_port_alone behind_proxy strangers migration_ends bucket_names lent_addresses "
+                      "many_connections token_limits",
             "many-disks": "Tests/System/storage/many_disks.py --only cold_reads,known_damage,relayed_upload,fixed_volumes",
         }, Lane.SIDE),
         *process_checks(".build/debug/weed", BUILT, {

@@ -1,3 +1,4 @@
+import Access
 import Log
 import Metrics
 package import Model
@@ -141,6 +142,7 @@ package final class MasterGroup: Sendable {
             return view.hosts != wanted
         }
         if isNew { hostTable.prepare(wanted) }
+        configuration.access.hostNames.insert(wanted.union([own.host]))
         let expected = configuration.master(own.http)?.grpcPort ?? own.grpcPort
         if !others.isEmpty, own.grpcPort != expected,
             !hasWarnedOfPort.exchange(true, ordering: .relaxed)

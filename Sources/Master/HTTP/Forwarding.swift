@@ -1,3 +1,4 @@
+import Access
 import HTTPClient
 import HTTPServer
 import Bytes
@@ -61,7 +62,7 @@ extension MasterHandler {
         let isOver = left <= .zero
         if let leader = core.leader, leader.http != failed?.leader || isOver {
             return send(
-                request, exchange, to: leader, isRepeatable: !isOver && route.isRepeatable
+                route, request, exchange, to: leader, isRepeatable: !isOver && route.isRepeatable
             ) { reply, mayRepeat in
                 guard mayRepeat, !isOver else {
                     guard !canServeWithoutLeader(route, request) else {
@@ -94,7 +95,8 @@ extension MasterHandler {
     /// `isRepeatable` says that executing the request twice is harmless. If there is no response to relay,
     /// `onFailure` receives an error reply and whether the request may be sent to another master.
     private func send(
-        _ request: HTTPRequest, _ exchange: Exchange, to address: PeerAddress, isRepeatable: Bool,
+        _ route: Route, _ request: HTTPRequest, _ exchange: Exchange, to address: PeerAddress,
+        isRepeatable: Bool,
         onFailure: @escaping (Reply, _ mayRepeat: Bool) -> Void
     ) {
         let leader = address.http
@@ -115,7 +117,11 @@ extension MasterHandler {
                 fail("\(leader) is no longer the leader", mayRepeat: true)
             }
         }
-        proxy.send(message(for: request, to: address), over: clients.leader) { head in
+        let vouches =
+            route.permission == .anyone
+            && RequestAdmission(route, request, exchange, core).isClientAdmitted
+        proxy.send(message(for: request, to: address, vouches: vouches), over: clients.leader) {
+            head in
             lane.observers[id] = nil
             if head.header("x-weed-not-leader") != nil {
                 proxy.discard(head)
@@ -141,10 +147,14 @@ extension MasterHandler {
         }
     }
 
-    private func message(for request: HTTPRequest, to address: PeerAddress) -> ClientRequest {
+    /// With `vouches`, the message tells the leader that the client is admitted.
+    private func message(for request: HTTPRequest, to address: PeerAddress, vouches: Bool)
+        -> ClientRequest
+    {
         let leader = address.http
         var headers = request.headers.filter { !Self.localHeaders.contains($0.name.lowercased()) }
         headers.append(("X-Weed-Forwarded", core.masters.nodeName))
+        if vouches { headers.append(("X-Weed-Forwarded", RequestAdmission.admittedMark)) }
         if request.isChunked {
             headers.append(("Transfer-Encoding", "chunked"))
         } else if let length = request.contentLength {

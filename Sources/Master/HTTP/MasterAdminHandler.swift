@@ -1,3 +1,4 @@
+package import Access
 package import HTTPClient
 package import HTTPServer
 
@@ -15,9 +16,9 @@ package protocol MasterAdminHandler: AnyObject, Sendable {
     func administer(
         _ route: Route, _ parameters: Parameters, _ request: HTTPRequest, _ exchange: Exchange)
 
-    /// Serves a page or the report, which may show cookies only to an administrator.
-    func show(_ route: Route, _ request: HTTPRequest, _ exchange: Exchange, showsCookies: Bool)
+    /// Serves a page or the report, which show cookies and buckets only to an admitted caller.
+    func show(_ route: Route, _ request: HTTPRequest, _ exchange: Exchange, isAdmitted: Bool)
 
     /// Responds to a caller who may not look up files.
-    func refuseFilePage(_ request: HTTPRequest, _ exchange: Exchange)
+    func refuseFilePage(_ request: HTTPRequest, _ exchange: Exchange, from caller: Caller)
 }

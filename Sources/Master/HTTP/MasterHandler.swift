@@ -32,18 +32,13 @@ struct MasterHandler: RequestHandler {
     /// Serves or forwards a request if the client may make it.
     @inline(never)
     private func authorize(_ route: Route, _ request: HTTPRequest, _ exchange: Exchange) {
-        if let refusal = refusal(route.permission, request, exchange) {
+        let admission = RequestAdmission(route, request, exchange, core)
+        if let refusal = admission.refusal(of: route.permission) {
             if route == .filePage || route == .bucketPage {
-                return admin.refuseFilePage(request, exchange)
+                return admin.refuseFilePage(request, exchange, from: admission.caller)
             }
-            if route == .bucket { core.noteRefusal(of: caller(of: exchange)) }
+            if route == .bucket { core.noteRefusal(of: admission.caller) }
             return refusal.send(request, exchange)
-        }
-        let isReading = request.method == .get || request.method == .head
-        if !route.isOpenToPages(isReading: isReading), Initiator(request) == .otherPage,
-            !isFromMember(request, exchange)
-        {
-            return Reply.error(403, Initiator.refusal).send(request, exchange)
         }
         if core.configuration.disableHTTP, !route.isAlwaysOn {
             return Reply.notFound.send(request, exchange)
@@ -101,7 +96,8 @@ struct MasterHandler: RequestHandler {
                 }
             }
         case .page, .ownPage, .volumePage, .filePage, .bucketPage, .clusterReport:
-            admin.show(route, request, exchange, showsCookies: showsCookies(request, exchange))
+            let isAdmitted = RequestAdmission(route, request, exchange, core).isClientAdmitted
+            admin.show(route, request, exchange, isAdmitted: isAdmitted)
         case .health, .favicon, .clusterStatus, .clusterHealth, .ready, .directories,
             .statsCounter, .statsMemory, .statsTLS:
             admin.serveLocal(route, request, exchange)
@@ -127,35 +123,6 @@ struct MasterHandler: RequestHandler {
         core.logger.adminRequest(
             request.path, parameters().items, from: exchange.remoteAddress,
             isForwarded: request.hasHeader("x-weed-forwarded"))
-    }
-
-    /// Returns whether a status page may show the cookies of file ids, which only admins may see.
-    ///
-    /// A forwarded request never qualifies: followers forward page requests for any client.
-    private func showsCookies(_ request: HTTPRequest, _ exchange: Exchange) -> Bool {
-        !request.hasHeader("x-weed-forwarded") && refusal(.admin, request, exchange) == nil
-    }
-
-    /// Returns a 401 response if the client lacks `permission`, or `nil` if it is authorized.
-    private func refusal(
-        _ permission: Permission, _ request: HTTPRequest, _ exchange: Exchange
-    ) -> Reply? {
-        let policy = core.policy
-        let caller = caller(of: exchange)
-        if policy.grants(permission, to: caller) || isFromMember(request, exchange) { return nil }
-        let refusal = policy.refusal(of: caller, on: "master")
-        return policy.hasWhiteList ? Reply(status: 401, refusal: refusal) : .error(401, refusal)
-    }
-
-    /// Returns whether another Raft member has forwarded the request, and so has authorized it.
-    private func isFromMember(_ request: HTTPRequest, _ exchange: Exchange) -> Bool {
-        guard let mark = request.header("x-weed-forwarded") else { return false }
-        return core.masters.isMember(mark, at: exchange.remoteAddress)
-    }
-
-    private func caller(of exchange: Exchange) -> Caller {
-        Caller(
-            exchange.remoteAddress, ip: exchange.remoteIP, hasCertificate: exchange.isPeerVerified)
     }
 
     // MARK: Parameters
@@ -200,7 +167,8 @@ struct MasterHandler: RequestHandler {
     /// The fast path: serves an assign that has no parameters, and needs no token and no wait.
     private func assignDirectly(_ request: HTTPRequest, _ exchange: Exchange) -> Bool {
         guard MasterHandler.isBare(request), !core.configuration.disableHTTP, core.isLeading,
-            core.configuration.access.admitsWithoutToken(caller(of: exchange)),
+            case let access = core.configuration.access,
+            access.admitsWithoutToken(Caller(request, exchange, .writing, access.hostNames)),
             let assigned = core.assignNow(plainAssign)
         else { return false }
         sendPlain(assigned, exchange)
@@ -253,7 +221,7 @@ struct MasterHandler: RequestHandler {
         let keys = core.policy.writeTokens
         let token =
             if let limits { keys.sign(uploadOf: assigned.fid.description, limits) } else {
-                keys.sign(assigned.fid.description)
+                keys.sign(assigned.fid.description, count: assigned.count)
             }
         guard !pretty, request.method != .head, token == nil else {
             var reply = Reply.json(pretty: pretty) {

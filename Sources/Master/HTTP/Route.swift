@@ -1,5 +1,6 @@
 import Access
 import Glibc
+import HTTPServer
 
 /// The master's HTTP endpoints.
 package enum Route: Sendable, Hashable, CaseIterable {
@@ -68,7 +69,7 @@ package enum Route: Sendable, Hashable, CaseIterable {
     /// What a route can change, which decides whether it is logged, and whether web pages may use it.
     enum Effect {
         case nothing
-        /// The route assigns an id or uploads one file, as browsers do.
+        /// The route assigns an id or uploads one file.
         case oneFile
         /// The route changes stored files or buckets, too often for a log line each.
         case files
@@ -104,12 +105,13 @@ package enum Route: Sendable, Hashable, CaseIterable {
         }
     }
 
-    /// Returns whether a page of another origin may send a request.
-    func isOpenToPages(isReading: Bool) -> Bool {
+    /// Returns what a request would use an admitted caller's rights for.
+    func purpose(isReading: Bool) -> Purpose {
         switch effect {
-        case .nothing, .oneFile: true
-        case .files, .cluster: false
-        case .clusterUnlessReading: isReading
+        case .nothing: .reading
+        case .oneFile: .writing
+        case .files, .cluster: .administering
+        case .clusterUnlessReading: isReading ? .reading : .administering
         }
     }
 

@@ -12,7 +12,7 @@ extension MasterCore {
         to response: MasterPb_AssignResponse, for caller: Caller
     ) -> MasterPb_AssignResponse {
         var response = response
-        response.auth = keys(for: caller)?.sign(response.fid) ?? ""
+        response.auth = keys(for: caller)?.sign(response.fid, count: response.count) ?? ""
         return response
     }
 

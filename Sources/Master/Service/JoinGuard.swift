@@ -5,17 +5,31 @@ import Pages
 import RPC
 import Sockets
 
-/// Keeps new volume servers that are not admitted out of a cluster that serves S3.
+/// Keeps new volume servers that are not admitted out of a cluster.
 ///
-/// A server that joins receives private objects, which no key protects from it. Servers that joined
+/// A server that joins receives files and objects, which no key protects from it. Servers that joined
 /// earlier stay, because the cluster needs their replicas, and status names them instead.
 struct JoinGuard {
     private let core: MasterCore
 
     init(_ core: MasterCore) { self.core = core }
 
-    /// Whether the guard applies; an explicit `-guard.enforce` decides by itself, in either direction.
-    var isOn: Bool { core.policy.enforces == nil && GatewayRegistry(core).servesS3 }
+    private var isOn: Bool { core.enforcement?.guardsJoining == true }
+
+    /// Returns whether this guard reports a call that is served, instead of ``UnlistedCallers``.
+    func reports(_ permission: Permission, of caller: Caller) -> Bool {
+        isOn && (permission == .join || (permission == .lookUp && isKnownHost(of: caller)))
+    }
+
+    /// Returns whether a caller is on the machine of a volume server that the cluster knows.
+    func isKnownHost(of caller: Caller) -> Bool {
+        let isConnected = core.shared.withLock { shared in
+            shared.topology.servers.values.contains { $0.link.host == caller.address }
+        }
+        guard !isConnected else { return true }
+        let hosts = core.newestCatalog.directories.values.compactMap { PeerAddress($0.url)?.host }
+        return HostTable().isKnown(caller.address, in: Set(hosts))
+    }
 
     /// Throws unless a server may send heartbeats from this caller's address.
     func admit(_ server: ServerIdentity, from caller: Caller, on connection: ConnectionID)
@@ -28,9 +42,7 @@ struct JoinGuard {
         guard !isConnected, isOn, await !knows(server, at: caller) else { return }
         core.noteRefusal(of: caller)
         throw RPCError(
-            code: .permissionDenied,
-            message: core.policy.refusal(of: caller, on: "master")
-                + "; a cluster that serves S3 takes no other new server")
+            code: .permissionDenied, message: core.policy.refusal(of: caller, on: "master"))
     }
 
     private func isAdmitted(_ caller: Caller) -> Bool {
@@ -87,10 +99,10 @@ struct JoinGuard {
             HealthIssue(
                 .attention,
                 "\(Quantity.count(servers.count, "volume server")) \(servers.count == 1 ? "is" : "are") "
-                    + "not admitted, but can receive S3 objects",
+                    + "not admitted, but can receive \(core.servesS3 ? "S3 objects" : "files")",
                 reasons: servers.map { "\($0.url) \($0.state)" }.limited,
                 remedy:
-                    "If a server is yours, \(core.policy.remedy(on: "master")). Otherwise treat the objects "
+                    "If a server is yours, \(core.policy.remedy(on: "master")). Otherwise treat the data "
                     + "on it as disclosed, and see \"Remove an unauthorized server\" in the manual, "
                     + "where your next step is: \(command)"
             )

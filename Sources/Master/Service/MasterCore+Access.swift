@@ -1,14 +1,12 @@
 package import Access
 import Allocation
 package import Pages
+import Platform
 import RPC
 import Raft
+import RaftLog
 
 /// Applies the access policy to gRPC calls.
-///
-/// Earlier releases let any caller join the cluster, assign file ids and take the admin lock. So
-/// that an upgrade locks no caller out, by default only newly created clusters *enforce* the policy
-/// for these calls. Other clusters allow the calls and report the unauthorized callers.
 extension MasterCore {
     /// The policy in effect.
     package var policy: AccessPolicy { configuration.access.policy }
@@ -17,9 +15,9 @@ extension MasterCore {
     func refusal(_ permission: Permission, _ caller: Caller) -> RPCError? {
         let policy = policy
         let decision = decide(permission, for: caller, under: policy)
-        // A guarded heartbeat is reported once it has shown which server it is from.
+        // ``JoinGuard`` reports the servers that it keeps, and those that it refuses.
         if case .unlisted(let isRefused) = decision,
-            isRefused || permission != .join || !JoinGuard(self).isOn
+            isRefused || !JoinGuard(self).reports(permission, of: caller)
         {
             unlistedCallers.record(caller, policy, isRefused: isRefused, logger: logger)
         }
@@ -35,7 +33,10 @@ extension MasterCore {
     }
 
     /// Returns whether a volume server would be allowed to join, without reporting a refusal.
-    func mayJoin(_ caller: Caller) -> Bool { decide(.join, for: caller, under: policy).isServed }
+    func mayJoin(_ caller: Caller) -> Bool {
+        // The permission to join is served to every caller that ``JoinGuard`` has yet to judge.
+        decide(.lookUp, for: caller, under: policy).isServed
+    }
 
     private func decide(
         _ permission: Permission, for caller: Caller, under policy: AccessPolicy
@@ -43,35 +44,37 @@ extension MasterCore {
         CallDecision(
             permission, for: caller, under: policy,
             isMaster: { masters.isMemberHost(caller.address) },
-            isEnforced: { isEnforced(permission, policy) })
+            isEnforced: {
+                enforcement?.refuses(permission) { JoinGuard(self).isKnownHost(of: caller) }
+            })
     }
 
-    /// Returns whether unauthorized calls to join, assign or lock are refused.
-    ///
-    /// Unless the policy decides this itself, they are refused if the cluster id has the
-    /// enforcement flag. The result is then `nil` until the cluster id is known.
+    /// The treatment of callers that are not admitted, or `nil` if it depends on an unknown cluster id.
+    var enforcement: Enforcement? { Enforcement(policy, origin: origin, servesS3: servesS3) }
+
+    /// Whether the cluster has a bucket or an S3 gateway.
+    package var servesS3: Bool { GatewayRegistry(self).servesS3 }
+
+    /// The origin, which a flag in the cluster's id records.
     ///
     /// A cluster that took over the volume servers of a lost cluster also stores the lost cluster's
-    /// id, and both ids must have the flag. A stored id without the flag means that release 0.2 did
-    /// the takeover, so unauthorized callers may still be in use.
-    private func isEnforced(_ permission: Permission, _ policy: AccessPolicy) -> Bool? {
-        let ifNew = policy.isEnforced(
-            permission, inNewCluster: true, servesS3: GatewayRegistry(self).servesS3)
-        guard ifNew != policy.isEnforced(permission, inNewCluster: false) else { return ifNew }
-        let id = topologyID
-        return id.isEmpty ? nil : Self.isNew(id) && Self.isNew(consensus.state.predecessor ?? id)
+    /// id, and both ids must have the flag.
+    private var origin: Enforcement.Origin? {
+        guard case let id = topologyID, !id.isEmpty else { return nil }
+        if [id, consensus.state.predecessor ?? id].allSatisfy({ ClusterID($0)?.isMarked == true }) {
+            return .founded
+        }
+        // Such texts sort as their times do. A time far ahead comes from a wrong clock.
+        let now = WallClock.seconds
+        let length = Enforcement.migrationSeconds
+        let recent =
+            DateText.second(
+                unixSeconds: now - min(now, length))...DateText.second(unixSeconds: now + length)
+        return takeoverTime.map(recent.contains) == true ? .migrating : .inherited
     }
-
-    /// Returns whether a cluster id has the enforcement flag, which is set when a new cluster is
-    /// created.
-    private static func isNew(_ id: String) -> Bool { ClusterID(id)?.isMarked == true }
 
     /// The health issues that list the servers and recent callers that are not admitted.
     package var accessIssues: [HealthIssue] {
-        let policy = policy
-        let joining = JoinGuard(self)
-        return joining.issues
-            + unlistedCallers.healthIssues(
-                policy, isEnforced: isEnforced(.join, policy) ?? true, guardsJoining: joining.isOn)
+        JoinGuard(self).issues + unlistedCallers.healthIssues(policy, enforcement ?? .all)
     }
 }

@@ -5,6 +5,7 @@ package import Model
 package import Pages
 package import Platform
 import Raft
+import RaftLog
 import Sockets
 import Locks
 
@@ -15,6 +16,8 @@ package final class MasterCore: Sendable {
     package let logger: Logger
     /// Whether this master took over the directory of a SeaweedFS master.
     let isSuccessor: Bool
+    /// When this master first ran in the directory of a SeaweedFS master, as `DateText` writes it.
+    let takeoverTime: String?
     /// The recent log messages, for the status page.
     package let events: EventLog
     package let counters = MasterCounters()
@@ -56,9 +59,9 @@ package final class MasterCore: Sendable {
         self.logger = logger
         refusalLogger = logger.countingRepeats()
         self.events = events
-        isSuccessor =
-            !configuration.hasVolumeServer
-            && SeaweedFSMasterState.isThere(in: configuration.directory)
+        let isTakeover = SeaweedFSMasterState.isThere(in: configuration.directory)
+        isSuccessor = !configuration.hasVolumeServer && isTakeover
+        takeoverTime = isTakeover ? RaftOffline.created(configuration.directory + "/raft") : nil
         self.lane = lane
         let topology = Topology(
             volumeSizeLimit: configuration.volumeSizeLimit, acceptedVolumeID: 0)

@@ -23,18 +23,16 @@ struct UnlistedCallers: Sendable {
     }
 
     /// Returns the notes that list the recent callers that `policy` still does not admit.
-    ///
-    /// With `isEnforced`, the callers that were served would be refused now. With `guardsJoining`, no
-    /// new server can join, although other calls are served.
-    func healthIssues(_ policy: AccessPolicy, isEnforced: Bool, guardsJoining: Bool)
-        -> [HealthIssue]
-    {
+    func healthIssues(_ policy: AccessPolicy, _ enforcement: Enforcement) -> [HealthIssue] {
+        // The callers that were served before a change of the enforcement would be refused now.
+        let isEnforced = enforcement == .strangers || enforcement == .all
         func addresses(_ callers: [Caller]) -> [String] {
             Set(callers.filter { !policy.admits($0) }.map(\.address)).sorted().limited
         }
         let remedy = "If a caller belongs to the cluster, \(policy.remedy(on: "master"))."
         let risk =
-            guardsJoining ? "any host can list the volumes" : "any host can join and receive files"
+            enforcement.guardsJoining
+            ? "any host can list the volumes" : "any host can join and receive files"
         return [
             HealthIssue(
                 .note, "Unlisted callers were refused",

@@ -7,6 +7,9 @@ public final class AccessControl: Sendable {
     /// It is used in responses whose body must stay empty for compatibility with SeaweedFS.
     public static let refusalHeader: StaticString = "x-weed-refusal"
 
+    /// The server's names, which a reload leaves as they are.
+    package let hostNames = HostNames()
+
     /// Every request asks for the policy, so each processor has a copy.
     private let current: Striped<AccessPolicy>
     private let replacing = Mutex(())

@@ -7,7 +7,7 @@ public struct AccessPolicy: Sendable {
     public var isInsecure = false
     /// The address that this server advertises, which counts as this machine.
     public var ownAddress = ""
-    /// The `guard.enforce` setting; if it is `nil`, ``isEnforced(_:inNewCluster:servesS3:)`` picks a default.
+    /// The `guard.enforce` setting; if it is `nil`, the master picks a default.
     public var enforces: Bool?
     /// The signing keys of the JSON Web Tokens for writes and deletes.
     public var writeTokens = TokenKeys()
@@ -37,10 +37,29 @@ public struct AccessPolicy: Sendable {
     ///
     /// If there is a white list, only its addresses are admitted. Without a white list, this
     /// machine and callers with a certificate are admitted, and ``isInsecure`` admits every caller.
+    /// A proxy or browser on an admitted machine does not pass these rights on.
     public func admits(_ caller: Caller) -> Bool {
+        guard caller.doubt != nil else { return admitsMachine(of: caller) }
+        return isInsecure && !hasWhiteList && !caller.isBarred
+    }
+
+    private func admitsMachine(of caller: Caller) -> Bool {
         whiteList.admits(caller.ip)
             ?? (isInsecure || caller.hasCertificate
                 || caller.ip?.isLoopback == true || isOwn(caller.address))
+    }
+
+    /// Returns whether a caller is a browser on an admitted machine, whose request is not admitted.
+    package func doubtsBrowser(_ caller: Caller) -> Bool {
+        caller.doubt != nil && caller.doubt != .proxy && admitsMachine(of: caller)
+    }
+
+    /// Returns whether a caller that is not admitted may change a file for which it has a token.
+    ///
+    /// A white list limits tokens to its machines, where web pages may use them too.
+    private func takesWriteToken(from caller: Caller) -> Bool {
+        guard writeTokens.hasKey, !caller.isBarred else { return false }
+        return (writeTokens.isRequired && !hasWhiteList) || doubtsBrowser(caller)
     }
 
     /// Returns whether a caller has a permission, without checking tokens.
@@ -52,26 +71,12 @@ public struct AccessPolicy: Sendable {
     ) -> Bool {
         switch permission {
         case .anyone, .read: true
-        case .write: (writeTokens.isRequired && !hasWhiteList) || admits(caller)
+        case .write: takesWriteToken(from: caller) || admits(caller)
         case .admin: admits(caller)
         case .peer: admits(caller) || isMaster()
         case .assign: admits(caller) || (caller.isForwarded && isMaster())
         case .join, .lookUp: admits(caller) || isOwn(caller.address) || isMaster()
         }
-    }
-
-    /// Returns whether a permission that ``Permission/needsEnforcement`` is enforced for all callers.
-    ///
-    /// By default that is so only in a new cluster with a white list or keys. A cluster that predates
-    /// these permissions may depend on callers that are not on the white list.
-    ///
-    /// A new cluster that serves S3 also enforces `assign`, by which any host could use up all volume
-    /// slots or hold the admin lock. The other permissions stay open for its known servers.
-    public func isEnforced(
-        _ permission: Permission, inNewCluster: Bool, servesS3: @autoclosure () -> Bool = false
-    ) -> Bool {
-        enforces
-            ?? (inNewCluster && (hasWhiteList || hasKeys || (permission == .assign && servesS3())))
     }
 
     /// Returns advice on how to admit a refused caller; `server` is `master` or `volume server`.
@@ -85,7 +90,20 @@ public struct AccessPolicy: Sendable {
 
     /// Why a caller is refused, and the settings that would admit it.
     public func refusal(of caller: Caller, on server: String) -> String {
-        "access denied for \(caller.address): \(remedy(on: server))"
+        let reason =
+            switch admitsMachine(of: caller) ? caller.doubt : nil {
+            case nil: remedy(on: server)
+            case .proxy:
+                "a proxy has forwarded this request, so its address says nothing about the client: "
+                    + "let the proxy set X-Forwarded-For, and add it to the \(server)'s -trustedProxies"
+            case .webPage:
+                "web pages and links may not do this, and a browser has sent this request: use a weed "
+                    + "command or a program such as curl, or give the page a token for its file"
+            case .foreignHost(let host):
+                "\(host.prefix(255).debugDescription) is not a known name of this \(server), so a web "
+                    + "page may have sent this request: use an IP address, or add the name to -allowedHosts"
+            }
+        return "access denied for \(caller.address): \(reason)"
     }
 
     /// The address of this server, if a white list leaves it out; that must name even its own machine.

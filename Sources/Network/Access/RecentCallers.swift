@@ -17,8 +17,7 @@ public final class RecentCallers: Sendable {
 
     /// Notes a request; returns whether to log it.
     public func record(_ caller: Caller, now: ContinuousClock.Instant = .now) -> Bool {
-        var caller = caller
-        caller.isForwarded = false
+        let caller = caller.machine
         return callers.withLock { callers in
             if let times = callers[caller], now - times.logged < Self.logInterval {
                 callers[caller]?.seen = now

@@ -70,15 +70,21 @@ public struct TokenKeys: Sendable {
 
     /// Returns a token for `fileID`, which may have any form that a URL path allows.
     ///
-    /// A token for a `.server` bearer lasts `serverLifetime` instead of the configured lifetime.
+    /// A client's token covers `count` files, which are `<fileID>`, `<fileID>_1` and so on. A token for a
+    /// `.server` bearer lasts `serverLifetime` instead of the configured lifetime.
     /// Returns `nil` if there is no key or the file id is invalid.
     public func sign(
-        _ fileID: @autoclosure () -> String, for bearer: Bearer = .client,
+        _ fileID: @autoclosure () -> String, count: UInt64 = 1, for bearer: Bearer = .client,
         now: @autoclosure () -> Double = now
     ) -> String? {
-        guard hasKey else { return nil }
-        let more = bearer == .server ? #","weed_server":true"# : ""
-        return sign(fileID(), as: "fid", for: bearer, adding: more, now: now())
+        guard hasKey, case let fileID = fileID(), let first = Self.parts(of: fileID).suffix else {
+            return nil
+        }
+        let more =
+            bearer == .server
+            ? #","weed_server":true"#
+            : (first > 0 ? #","weed_first":\#(first)"# : "") + #","weed_count":\#(count)"#
+        return sign(fileID, as: "fid", for: bearer, adding: more, now: now())
     }
 
     /// Returns a token that allows only the upload of a new file.
@@ -98,7 +104,7 @@ public struct TokenKeys: Sendable {
         _ fileID: String, as claim: String, for bearer: Bearer, adding more: String, now: Double
     ) -> String? {
         guard let key = keys.first else { return nil }
-        let subject = Self.subject(of: fileID)
+        let subject = Self.parts(of: fileID).subject
         let halves = subject.split(separator: ",", omittingEmptySubsequences: false)
         guard halves.count == 2, halves.allSatisfy({ !$0.isEmpty && $0.allSatisfy(\.isHexDigit) }),
             subject.utf8.count <= 64
@@ -131,15 +137,14 @@ public struct TokenKeys: Sendable {
         let claims = try authenticate(token)
         if let expiry = claims.exp, now >= expiry { throw .expired(seconds: now - expiry) }
         if let start = claims.nbf, now < start { throw .early(seconds: start - now) }
-        guard
-            (claims.upload ?? claims.fid)?.utf8.elementsEqual(Self.subject(of: fileID).utf8) == true
-        else {
-            throw .otherFile
-        }
+        let (subject, suffix) = Self.parts(of: fileID)
+        guard (claims.upload ?? claims.fid)?.utf8.elementsEqual(subject.utf8) == true,
+            claims.covers(suffix)
+        else { throw .otherFile }
         guard claims.upload != nil || claims.maxBytes != nil || claims.types != nil else {
             return (claims.isServer == true ? .server : .client, nil)
         }
-        // Other tokens also cover `<fid>_1` and so on, which are further files.
+        // The ids `<fid>_1` and so on are further files.
         guard !fileID.utf8.contains(UInt8(ascii: "_")) else { throw .otherFile }
         return (.client, UploadLimits(maxBytes: claims.maxBytes, types: claims.types))
     }
@@ -164,19 +169,25 @@ public struct TokenKeys: Sendable {
         return claims
     }
 
-    /// Returns a token's subject, the `fid` claim: `/3/01637037d6_1.jpg` becomes `3,01637037d6`.
-    static func subject(of path: String) -> String {
+    /// Splits a path such as `/3/01637037d6_1.jpg` into a token's subject, `3,01637037d6`, and the suffix 1.
+    ///
+    /// The suffix is 0 if there is none, and `nil` if it is not a number.
+    static func parts(of path: String) -> (subject: String, suffix: UInt64?) {
         let elements = path.utf8.split(separator: UInt8(ascii: "/")).map { Array($0)[...] }
-        guard let first = elements.first else { return "" }
+        guard let first = elements.first else { return ("", nil) }
         let halves =
             elements.count > 1
             ? elements
             : [",", "%2C", "%2c"].lazy.map { first.split(separator: $0.utf8, maxSplits: 1) }
                 .first { $0.count == 2 } ?? []
-        guard halves.count > 1 else { return "" }
+        guard halves.count > 1 else { return ("", nil) }
         let bare = halves[1].lastIndex(of: UInt8(ascii: ".")).map { halves[1][..<$0] } ?? halves[1]
         let key = bare.prefix { $0 != UInt8(ascii: "_") }
-        return String(decoding: halves[0] + [UInt8(ascii: ",")] + key, as: UTF8.self)
+        let digits = bare[key.endIndex...].dropFirst()
+        return (
+            String(decoding: halves[0] + [UInt8(ascii: ",")] + key, as: UTF8.self),
+            digits.isEmpty ? 0 : UInt64(String(decoding: digits, as: UTF8.self))
+        )
     }
 
     private struct Header: Decodable {
@@ -191,6 +202,15 @@ public struct TokenKeys: Sendable {
         var upload: String?
         var maxBytes: UInt64?
         var types: [String]?
+        /// The suffixes of `fid` that the token covers.
+        var first, count: UInt64?
+
+        /// A token without a count covers every suffix, because SeaweedFS signs it for a whole assign.
+        func covers(_ suffix: UInt64?) -> Bool {
+            guard let count else { return true }
+            guard let suffix, case let first = first ?? 0, suffix >= first else { return false }
+            return suffix - first < count
+        }
 
         enum CodingKeys: String, CodingKey {
             case fid, exp, nbf
@@ -198,6 +218,8 @@ public struct TokenKeys: Sendable {
             case upload = "weed_upload"
             case maxBytes = "weed_max_bytes"
             case types = "weed_types"
+            case first = "weed_first"
+            case count = "weed_count"
         }
     }
 }

@@ -30,13 +30,12 @@ package final class ProxyRequest {
     private static let drainLimit: UInt64 = 16 << 10
     /// The lowercased headers that are never relayed, because they are hop-by-hop or set by each
     /// server.
-    package static let localHeaders: Set<String> = [
+    package static let localHeaders = Set(HTTPRequest.proxyHeaders.map(\.description)).union([
         "connection", "keep-alive", "proxy-connection", "te", "trailer", "transfer-encoding",
-        "upgrade", "host", "content-length", "expect", "date", "server", "x-forwarded-for",
-        "forwarded",
+        "upgrade", "host", "content-length", "expect", "date", "server",
         "\(IdentityHeader.expected)",
         "\(IdentityHeader.accepted)", "\(IdentityHeader.refused)",
-    ]
+    ])
 
     private let exchange: Exchange
     private let bodyLimit: UInt64

@@ -1,47 +1,44 @@
-import Model
-import Sockets
-
 /// What has caused a request, as far as the headers tell that a web page cannot forge.
 ///
 /// Servers admit callers by their address, which a browser lends to every page that it shows.
-package enum Initiator: Sendable {
-    /// A program, or a person who has typed the address.
-    case operatorOrProgram
-    /// A page that this same server has sent.
+enum Initiator: Sendable {
+    case program
+    /// An address that was typed, or a link from outside the browser, with all its redirects.
+    case addressBar
+    /// A browser that shows the response to the user, or to a page of this same server, but to no other.
     case ownPage
-    /// A page of another host or port, or a browser that does not say.
+    /// A page of another host or port.
     case otherPage
 
-    /// The message of the 403 for a page.
-    package static let refusal =
-        "web pages may not use this route, and a browser has sent this request: use a weed command, "
-        + "or a program such as curl"
-
-    package init(_ request: HTTPRequest) {
+    init(_ request: HTTPRequest) {
         if let site = request.header("sec-fetch-site") {
-            self = ["none": .operatorOrProgram, "same-origin": .ownPage][site] ?? .otherPage
+            // The status pages link to each other across ports.
+            let isLink = site == "same-site" && request.header("sec-fetch-dest") == "document"
+            self =
+                site == "none"
+                ? .addressBar : (site == "same-origin" || isLink) ? .ownPage : .otherPage
         } else if let page = request.header("origin") ?? request.header("referer") {
-            self = Self.isOwn(page, host: request.header("host") ?? "") ? .ownPage : .otherPage
+            let parts = page.split(separator: "/", maxSplits: 3, omittingEmptySubsequences: false)
+            let isOwn = parts.count >= 3 && parts[2] == request.header("host") ?? ""
+            self = isOwn ? .ownPage : .otherPage
         } else if request.method == .get || request.method == .head {
-            // Over plain HTTP to another machine, a page's GET can lack all three headers.
-            let agent = request.header("user-agent") ?? ""
-            let isBrowser = agent.contains("AppleWebKit/") || agent.contains("Gecko/")
-            self = isBrowser ? .otherPage : .operatorOrProgram
+            // Over plain HTTP to another machine, a browser's GET can lack all three headers. Another
+            // page could read the response only if it had sent `Origin`.
+            self = Self.namesBrowser(request) ? .ownPage : .program
         } else {
             // A page's other requests have `Origin`. Every replicated write comes here, and must not
             // pay for the search of the agent's name.
-            self = .operatorOrProgram
+            self = .program
         }
     }
 
-    /// Returns whether a URL is on the server that the `Host` header names.
-    ///
-    /// A host name proves nothing over plain HTTP, because its owner can point it at this server
-    /// after the page has loaded.
-    private static func isOwn(_ url: String, host: String) -> Bool {
-        let parts = url.split(separator: "/", maxSplits: 3, omittingEmptySubsequences: false)
-        guard parts.count >= 3, parts[2] == host else { return false }
-        let name = HostPort(host)?.host ?? host
-        return parts[0] == "https:" || name == "localhost" || IPAddress(name) != nil
+    private static func namesBrowser(_ request: HTTPRequest) -> Bool {
+        // Every assign comes here, so the first letter of `Mozilla` spares it the search.
+        let mayBeBrowser = request.withHeader("user-agent") { agent in
+            guard let agent else { return false }
+            return !agent.isEmpty && agent[0] == UInt8(ascii: "M")
+        }
+        guard mayBeBrowser, let agent = request.header("user-agent") else { return false }
+        return agent.contains("AppleWebKit/") || agent.contains("Gecko/")
     }
 }

@@ -72,3 +72,17 @@ public struct TrustedProxies: Sendable {
         return client
     }
 }
+
+extension HTTPRequest {
+    /// The headers that proxies add, which a server must not relay to the next one.
+    package static let proxyHeaders: [StaticString] = [
+        "forwarded", "via", "x-forwarded-for", "x-forwarded-host", "x-forwarded-proto", "x-real-ip",
+    ]
+
+    private static let proxyHeaderBits = proxyHeaders.reduce(0) { $0 | nameBit($1) }
+
+    /// Whether the request says that a proxy has forwarded it.
+    var hasProxyHeader: Bool {
+        names & Self.proxyHeaderBits != 0 && Self.proxyHeaders.contains { hasHeader($0) }
+    }
+}

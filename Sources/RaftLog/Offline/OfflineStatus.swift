@@ -97,6 +97,9 @@ extension RaftOffline {
         }
     }
 
+    /// Returns when the state in a directory was created, as ``DateText`` writes it.
+    package static func created(_ directory: String) -> String? { identity(directory)?.created }
+
     private static func identity(_ directory: String) -> Identity? {
         (try? Identity.load(directory, PosixDisk())) ?? nil
     }

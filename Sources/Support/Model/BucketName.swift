@@ -7,8 +7,9 @@ package struct BucketName: Sendable, Hashable, Comparable, CustomStringConvertib
     /// The key of the file that marks a volume as a bucket's; the masters never assign it.
     package static let markerKey: NeedleKey = 0
 
-    private static let dataPrefix = "s3_"
-    private static let namesPrefix = "s3names_"
+    /// What precedes the name in the collection of a bucket's data, and in that of its names.
+    package static let dataPrefix = "s3_"
+    package static let namesPrefix = "s3names_"
 
     package let description: String
 

@@ -36,6 +36,12 @@ public struct PublicURL: Sendable, Hashable {
         return "\(address)"
     }
 
+    /// The host, with its port if it has one, or `nil` for a URL that is relative to another host.
+    package var host: String? {
+        let parts = base.split(separator: "/", maxSplits: 3, omittingEmptySubsequences: false)
+        return parts.count > 2 && parts[1].isEmpty ? String(parts[2]) : nil
+    }
+
     /// Returns the URL for a request's raw `path` (with a leading slash) and `query` (without `?`).
     public func url(path: String, query: String = "") -> String {
         base + PublicURL.escaped(query.isEmpty ? path : "\(path)?\(query)")

@@ -35,7 +35,7 @@ struct AccessRequest {
         let keys = keys(of: policy)
         let isPermitted = policy.grants(permission, to: caller)
         // A caller without the permission may still hold a token with limits.
-        let mayBePublicUpload = isUpload && policy.takesPublicUploads
+        let mayBePublicUpload = isUpload && policy.takesPublicUploads && !caller.isBarred
         guard let keys, isPermitted || mayBePublicUpload else {
             return isPermitted ? .granted(nil) : .refused(.untrustedCaller)
         }
@@ -50,12 +50,12 @@ struct AccessRequest {
             }
             bearer = token.bearer
         } catch {
-            let needsToken = keys.isRequired || !isPermitted
+            let needsToken = keys.isRequired || (permission == .write && !policy.admits(caller))
             return needsToken ? .refused(.invalidToken(error)) : .tolerated(error)
         }
 
         guard isPermitted else { return .refused(.untrustedCaller) }
-        let needsAdmission = bearer == .client && exceedsOneFile(under: policy)
+        let needsAdmission = bearer == .client && exceedsOneFile
         return needsAdmission && !policy.admits(caller) ? .refused(.untrustedCaller) : .granted(nil)
     }
 
@@ -77,18 +77,17 @@ struct AccessRequest {
         }
     }
 
-    /// Returns whether this is a write that needs more trust than a client's token for one file.
+    /// Whether this is a write that needs more trust than a client's token for one file.
     ///
-    /// A chunk manifest (`cm=true`) does if there is a key for reads. Servers fetch the files that
-    /// it lists with their own tokens, so the client could use it to read any file.
+    /// A chunk manifest (`cm=true`) does. Servers read and delete the files that it lists with their
+    /// own tokens, so the client could use it to read or delete any file.
     ///
-    /// A replication request (``MemberMessage``) always does. It can carry a manifest too, and it
+    /// So does a replication request (``MemberMessage``). It can carry a manifest too, and it
     /// changes only one replica, so the client could make the replicas diverge.
-    private func exceedsOneFile(under policy: AccessPolicy) -> Bool {
+    private var exceedsOneFile: Bool {
         guard permission == .write else { return false }
-        if request.hasHeader(MemberMessage.epochHeader) { return true }
-        return policy.readTokens.hasKey && request.hasQuery
-            && UploadHead.isTrue(request.query["cm"])
+        return request.hasHeader(MemberMessage.epochHeader)
+            || (request.hasQuery && UploadHead.isTrue(request.query["cm"]))
     }
 }
 

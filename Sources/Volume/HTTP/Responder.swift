@@ -40,7 +40,7 @@ extension Responder {
         retryAfter seconds: Int? = nil
     ) {
         var json = JSONWriter(pretty: request.wantsPretty)
-        let text = configuration.access.visibleText(error, for: exchange)
+        let text = configuration.access.visibleText(error, for: request, exchange)
         json.object { $0.field("error", text) }
         respond(exchange, to: request, status, json: json) {
             if let seconds { $0.add("Retry-After", seconds) }

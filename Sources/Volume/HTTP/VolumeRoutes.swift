@@ -41,13 +41,13 @@ struct VolumeRoutes: RequestHandler {
             service.read(request, exchange, target)
         case .post, .put, .delete:
             // A change of one replica makes the replicas differ, and can reach a bucket's volumes.
-            if request.isForOneReplica || request.hasHeader(MemberMessage.epochHeader),
-                service.refusePages(request, exchange)
-            {
-                return
+            let isForReplica =
+                request.isForOneReplica || request.hasHeader(MemberMessage.epochHeader)
+            let purpose = isForReplica ? Purpose.administering : .writing
+            guard case .delete = request.method else {
+                return write(request, exchange, target, purpose)
             }
-            guard case .delete = request.method else { return write(request, exchange, target) }
-            delete(request, exchange, target)
+            delete(request, exchange, target, purpose)
         case .options:
             service.options(request, exchange, methods: "PUT, POST, GET, DELETE, OPTIONS")
         case .other(let method):
@@ -55,9 +55,11 @@ struct VolumeRoutes: RequestHandler {
         }
     }
 
-    private func write(_ request: HTTPRequest, _ exchange: Exchange, _ target: Target) {
+    private func write(
+        _ request: HTTPRequest, _ exchange: Exchange, _ target: Target, _ purpose: Purpose
+    ) {
         let limits: UploadLimits?
-        switch service.checkAccess(.write, request, exchange, isUpload: true) {
+        switch service.checkAccess(.write, request, exchange, for: purpose, isUpload: true) {
         case .granted(let granted): limits = granted
         case .tolerated: limits = nil
         case .refused: return
@@ -85,8 +87,10 @@ struct VolumeRoutes: RequestHandler {
         }
     }
 
-    private func delete(_ request: HTTPRequest, _ exchange: Exchange, _ target: Target) {
-        guard service.authorize(.write, request, exchange) else { return }
+    private func delete(
+        _ request: HTTPRequest, _ exchange: Exchange, _ target: Target, _ purpose: Purpose
+    ) {
+        guard service.authorize(.write, request, exchange, for: purpose) else { return }
         switch target {
         case .file(let id, _, _) where request.hasHeader(MemberMessage.epochHeader):
             service.writeHandler.receiveFromMember(request, exchange, id)
@@ -148,7 +152,7 @@ extension VolumeService {
             }
             return respondEmpty(exchange, to: request, 307) { $0.add("Location", clean) }
         }
-        guard authorize(.read, request, exchange) else { return }
+        guard authorize(.read, request, exchange, for: .readingBesideFiles) else { return }
         counters.count(counters.reads)
         if name == nil, ReadPath.serveDirectly(request, exchange, fileID: id, context: reads) {
             return

@@ -13,29 +13,21 @@ extension VolumeService {
     /// If a token (JWT) is required, it must be for `fileID`, by default the file in the path.
     package func authorize(
         _ permission: Permission, _ request: HTTPRequest, _ exchange: Exchange,
-        fileID: String? = nil
+        for purpose: Purpose, fileID: String? = nil
     ) -> Bool {
         if permission == .read, !configuration.access.guardsReads { return true }
-        let decision = checkAccess(permission, request, exchange, fileID: fileID, isUpload: false)
+        let decision = checkAccess(
+            permission, request, exchange, for: purpose, fileID: fileID, isUpload: false)
         if case .refused = decision { return false }
-        return true
-    }
-
-    /// Responds with 403 to a request of a web page, and returns whether it has done so.
-    ///
-    /// A page of this server counts too, because any uploaded HTML or SVG file is one.
-    package func refusePages(_ request: HTTPRequest, _ exchange: Exchange) -> Bool {
-        guard Initiator(request) != .operatorOrProgram else { return false }
-        respond(exchange, to: request, 403, error: Initiator.refusal)
         return true
     }
 
     /// Decides a request, reports an invalid token, and responds with 401 to a refused request.
     func checkAccess(
         _ permission: Permission, _ request: HTTPRequest, _ exchange: Exchange,
-        fileID: String? = nil, isUpload: Bool
+        for purpose: Purpose, fileID: String? = nil, isUpload: Bool
     ) -> AccessDecision {
-        let caller = Caller(exchange)
+        let caller = Caller(request, exchange, purpose, configuration.access.hostNames)
         // Most servers have no keys, and this test spares their writes a copy of the policy.
         if permission == .write, configuration.access.admitsWithoutToken(caller) {
             return .granted(nil)
@@ -64,7 +56,8 @@ extension VolumeService {
 
     /// Returns whether the caller is admitted, or holds a write token for the request's file.
     func mayWrite(_ request: HTTPRequest, _ exchange: Exchange) -> Bool {
-        AccessRequest(request: request, caller: Caller(exchange), permission: .write)
+        let caller = Caller(request, exchange, .readingBesideFiles, configuration.access.hostNames)
+        return AccessRequest(request: request, caller: caller, permission: .write)
             .isFromWriter(under: policy)
     }
 
@@ -77,11 +70,14 @@ extension VolumeService {
             metadata: ["remote": caller.address, "reason": "\(error)"])
     }
 
-    /// Responds with 401, and says how to admit the caller.
+    /// Responds with 401, or with 403 to a browser on an admitted machine, and says how to admit the caller.
     private func refuse(
         _ caller: Caller, _ policy: AccessPolicy, _ request: HTTPRequest, _ exchange: Exchange
     ) {
         var refusal = policy.refusal(of: caller, on: "volume server")
+        if policy.doubtsBrowser(caller) {
+            return respond(exchange, to: request, 403, error: refusal)
+        }
         if request.hasHeader("origin"), request.token != nil {
             refusal +=
                 "; a browser can upload with jwt.signing.public_uploads and a token from /dir/assign?uploadOnly=true"
@@ -97,18 +93,13 @@ extension VolumeService {
 }
 
 extension AccessControl {
-    /// Whether a response may show the cookies of file ids.
-    package func showsCookies(to exchange: Exchange) -> Bool { policy.admits(Caller(exchange)) }
-
-    /// Returns an error message, with the cookies of file ids masked for an untrusted caller.
-    func visibleText(_ message: String, for exchange: Exchange) -> String {
-        showsCookies(to: exchange) ? message : CookieMask.text(message)
+    /// Returns whether the sender of a read is admitted, so that it may see cookies and buckets.
+    package func admitsReader(_ request: HTTPRequest, _ exchange: Exchange) -> Bool {
+        policy.admits(Caller(request, exchange, .readingBesideFiles, hostNames))
     }
-}
 
-extension Caller {
-    fileprivate init(_ exchange: Exchange) {
-        self.init(
-            exchange.remoteAddress, ip: exchange.remoteIP, hasCertificate: exchange.isPeerVerified)
+    /// Returns an error message, without what only an admitted caller may see.
+    func visibleText(_ message: String, for request: HTTPRequest, _ exchange: Exchange) -> String {
+        admitsReader(request, exchange) ? message : PublicText.text(message)
     }
 }

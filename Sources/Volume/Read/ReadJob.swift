@@ -41,7 +41,7 @@ struct ReadJob: Sendable {
     /// Only an admitted caller gets deleted ones, because a manifest can name any file as a chunk.
     var chunks: LocalChunkFetcher {
         var chunks =
-            includesDeleted && context.access.showsCookies(to: exchange)
+            includesDeleted && context.access.admitsReader(request, exchange)
             ? context.chunks.includingDeleted : context.chunks
         chunks.extent = ask.contentExtent
         return chunks
@@ -307,7 +307,7 @@ struct ReadJob: Sendable {
     func refuse(_ response: ReadResponse, _ error: ChunkError) {
         context.failures.report(fileID, error)
         var response = response
-        let message = context.access.visibleText("\(error)\n", for: exchange)
+        let message = context.access.visibleText("\(error)\n", for: request, exchange)
         response.become(error.status == 503 ? 503 : 500, message: message)
         if error.status == 503 { response.extras = ReadResponse.unavailable.extras }
         send(response)

@@ -29,9 +29,9 @@ enum ReadPath {
                 fileID: fileID, context: context, isInUnconvertedShards: true)
             return context.unconverted.read(job, from: shards)
         }
-        if let bucket = volume.bucket, !mayRead(volume, request, exchange, context) {
+        if volume.bucket != nil, !mayRead(volume, request, exchange, context) {
             return exchange.respond(401, body: .empty) {
-                $0.add(AccessControl.refusalHeader, "the file belongs to the S3 bucket \(bucket)")
+                $0.add(AccessControl.refusalHeader, "the file belongs to an S3 bucket")
             }
         }
         let job = ReadJob(
@@ -50,7 +50,7 @@ enum ReadPath {
         _ volume: Volume, _ request: HTTPRequest, _ exchange: Exchange, _ context: ReadContext
     ) -> Bool {
         !volume.kind.hasHashedKeys && !request.isFromServer
-            && context.access.showsCookies(to: exchange)
+            && context.access.admitsReader(request, exchange)
     }
 }
 

@@ -52,7 +52,7 @@ public struct VolumeConfiguration: Sendable {
     public var fileSizeLimit: UInt64 = 256 << 20
     /// How reads of volumes on other servers are handled.
     package var readMode = ReadMode.proxy
-    package var deletedFileReaders = DeletedFileReaders.anyone
+    package var deletedFileReaders = DeletedFileReaders.writers
     /// The access control for requests.
     public var access = AccessControl()
     /// Addresses of the masters, for messages and pages.

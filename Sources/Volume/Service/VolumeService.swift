@@ -224,6 +224,11 @@ public final class VolumeService: Sendable {
     }
 
     private func bind(_ routes: VolumeRoutes) async throws {
+        let named =
+            configuration.masters.map { PeerAddress($0)?.host } + [
+                PublicURL(configuration.publicURL)?.host
+            ]
+        configuration.access.hostNames.insert(named.compactMap(\.self))
         let server = try await HTTPServer.start(
             host: configuration.bindHost, port: configuration.port, loops: loops,
             limits: configuration.limits, logger: logger, addsRequestIDs: true,

@@ -90,7 +90,9 @@ package final class UnconvertedService: Sendable {
         } else {
             job.context.failures.noteUnavailable()
             response.become(
-                503, message: job.context.access.visibleText("\(error)\n", for: job.exchange))
+                503,
+                message: job.context.access.visibleText(
+                    "\(error)\n", for: job.request, job.exchange))
             response.extras = ReadResponse.unavailable.extras
         }
         guard !job.request.isFromServer, let forwarder = job.context.forwarder else {

@@ -77,44 +77,48 @@ extension MasterConfiguration {
 
     /// A new route fails this test until it refuses web pages, or is listed as harmless here.
     @Test func everyRouteRefusesAPageOfAnotherOriginUnlessItIsListed() async throws {
-        let forBrowsers: Set = ["/dir/assign", "/submit"]
-        let readOnly: Set = [
+        let forAnyone: Set = [
+            "/cluster/status", "/cluster/report", "/cluster/healthz", "/healthz", "/readyz", "/",
+            "/ui/index.html", "/ui/volume", "/favicon.ico", "/stats/counter", "/stats/memory",
+            "/stats/tls",
+        ]
+        let lookupPages: Set = ["/ui/file", "/ui/bucket"]
+        let readOnly = forAnyone.union(lookupPages).union([
             "/dir/lookup", "/dir/status", "/vol/status", "/vol/lookup", "/vol/moves", "/vol/drains",
             "/vol/directories", "/vol/jobs", "/vol/replicas", "/vol/placement", "/vol/plan",
-            "/collection/info",
-            "/col/rules", "/cluster/status", "/cluster/report", "/cluster/healthz", "/healthz",
-            "/readyz", "/",
-            "/ui/index.html", "/ui/volume", "/ui/file", "/ui/bucket", "/favicon.ico",
-            "/stats/counter",
-            "/stats/memory", "/stats/tls",
-        ]
+            "/collection/info", "/col/rules",
+        ])
         let readByGET: Set = ["/vol/balance", "/vol/ids"]
         let pages = [[("Origin", "http://127.0.0.1:8333")], [("Sec-Fetch-Site", "same-site")]]
         try await withMaster { master in
             #expect(await master.hasLeader(within: .seconds(60)))
-            for path in Route.table.map({ "\($0.0)" }) where !forBrowsers.contains(path) {
+            for path in Route.table.map({ "\($0.0)" }) {
                 for method in ["GET", "HEAD", "POST", "PUT", "DELETE", "OPTIONS"] {
-                    let isReading = ["GET", "HEAD"].contains(method)
+                    func status(_ headers: [(String, String)]) async throws -> Int {
+                        try await http(master.port, method, path, headers: headers).status
+                    }
                     for headers in pages {
-                        let status = try await http(master.port, method, path, headers: headers)
-                            .status
+                        let status = try await status(headers)
+                        if forAnyone.contains(path) {
+                            #expect(status != 401 && status != 403, "\(method) \(path)")
+                        } else {
+                            #expect(
+                                status == (lookupPages.contains(path) ? 401 : 403),
+                                "\(method) \(path)")
+                        }
+                    }
+                    // The operator's own browser may read, and no more.
+                    let isReading = ["GET", "HEAD"].contains(method)
+                    for site in ["none", "same-origin"] {
+                        let status = try await status([("Sec-Fetch-Site", site)])
                         if readOnly.contains(path) || (isReading && readByGET.contains(path)) {
-                            #expect(status != 403, "\(method) \(path)")
+                            #expect(status != 401 && status != 403, "\(method) \(path)")
                         } else {
                             #expect(
                                 status == 403 || (isReading && status == 405), "\(method) \(path)")
                         }
                     }
                 }
-            }
-            for path in forBrowsers {
-                #expect(try await http(master.port, "POST", path, headers: pages[0]).status != 403)
-            }
-            for site in ["none", "same-origin"] {
-                let headers = [("Sec-Fetch-Site", site)]
-                #expect(
-                    try await http(master.port, "GET", "/col/delete", headers: headers).status
-                        == 400)
             }
         }
     }
@@ -151,7 +155,7 @@ extension MasterConfiguration {
         try await withMaster(change: { $0.restrict(to: "10.0.0.0/8") }) { master in
             #expect(await master.hasLeader(within: .seconds(60)))
             _ = try await master.core.consensus.propose(.succeed(lost))
-            #expect(master.core.refusal(.join, unknownPeer) == nil)
+            #expect(master.core.refusal(.lookUp, unknownPeer) == nil)
             #expect(master.core.accessIssues.first?.remedy.contains("-guard.enforce") == true)
         }
     }
@@ -167,7 +171,10 @@ extension MasterConfiguration {
         #expect(
             warning.reasons == [unknownPeer.address] && warning.remedy.contains("-guard.enforce"))
 
-        let assigned = MasterPb_AssignResponse.with { $0.fid = "3,01637037d6" }
+        let assigned = MasterPb_AssignResponse.with {
+            $0.fid = "3,01637037d6"
+            $0.count = 1
+        }
         var listed = Caller("10.1.2.3")
         #expect(core.addingToken(to: assigned, for: unknownPeer).auth.isEmpty)
         let token = core.addingToken(to: assigned, for: listed).auth

@@ -11,6 +11,7 @@ import ctypes
 import hmac
 import json
 import os
+import resource
 import shutil
 import signal
 import socket
@@ -19,6 +20,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from unittest import mock
@@ -190,7 +192,7 @@ def behind_proxy(lab):
 
 
 def strangers(lab):
-    """A cluster with S3 keeps the servers that it knows, names those that are not admitted, and takes no other."""
+    """A cluster keeps the servers that it knows, names those that are not admitted, and takes no other."""
     def troubles():
         answer = lab.http("GET", f"http://{NEAR}:9333/cluster/report")
         check(answer.status == 200, f"the report: {answer.status} {answer.body[:200]}")
@@ -208,9 +210,22 @@ def strangers(lab):
     volume = "volume", f"-master={NEAR}:9333", "-insecure", "-preStopSeconds=0"
     problem = "1 volume server is not admitted, but can receive S3 objects"
     lab.launch("master", "master")
+    refused("old")
+    assert troubles()["Unlisted callers were refused"]["reasons"] == [FAR]
+    for method in ("Assign", "LeaseAdminToken", "VolumeList", "CollectionList", "LookupVolume", "KeepConnected"):
+        assert lab.call(19333, f"master_pb.Seaweed/{method}", far=True)[0] == DENIED, method
+
+    restart("master", "master", "-guard.enforce=false")
     lab.launch("near", *volume), lab.launch("old", *volume, ip=FAR)
     lab.wait("both servers", lambda: lab.knows(f"{NEAR}:8080") and lab.knows(f"{FAR}:8080") and lab.assign("replication=001"))
     assert problem not in troubles() and lab.call(19333, "master_pb.Seaweed/Assign", b"\x08\x01", far=True)[0] != DENIED
+    restart("master", "master")
+    lab.wait("the known server", lambda: troubles().get("1 volume server is not admitted, but can receive files", {}).get("reasons")
+             == [f"{FAR}:8080 calls from {FAR}"])
+    # The server still finds the volumes of others.
+    fid, url, _ = lab.wait("a volume", lambda: lab.assign(f"collection=near&dataNode={NEAR}:8080"))
+    assert lab.http("PUT", url, b"data").status == 201 and lab.http("GET", f"http://{FAR}:8080/{fid}").body == b"data"
+    refused("new", "-port=8081")
 
     # A gateway is enough, even for the next leader while it is away.
     lab.tool("scaffold", "-config=s3", "-output=.")
@@ -259,6 +274,124 @@ def warning_period(lab):
     assert b"-guard.enforce=true" in lab.http("GET", f"http://{NEAR}:9333/cluster/report").body
     lab.reload("master", KEYS + "[guard]\nenforce = true")
     lab.wait("the end of its heartbeats", lambda: not lab.knows(f"{FAR}:8080"))
+
+
+def migration_ends(lab):
+    """A week after a master has replaced SeaweedFS's, it takes no new server that is not admitted, but still serves filers."""
+    (lab.place("master") / "m9333").mkdir()
+    (lab.place("master") / "m9333/log").write_text('{"maxVolumeId":7}')
+    volume = "volume", f"-master={NEAR}:9333", "-insecure"
+    lab.launch("master", "master"), lab.launch("old", *volume, ip=FAR)
+    lab.wait("the unlisted server", lambda: lab.knows(f"{FAR}:8080") and lab.assign())
+    lab.named["master"].kill()
+    identity = lab.place("master") / "raft/IDENTITY"
+    began = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() - 7 * 86400 - 60))
+    identity.write_text(f"{identity.read_text().partition('created ')[0]}created {began}\n")
+    lab.launch("master", "master"), lab.launch("new", *volume, "-port=8081", ip=FAR)
+    lab.wait("the refusal", lambda: "start the master with a -whiteList" in lab.log("new"))
+    lab.wait("the known server", lambda: lab.knows(f"{FAR}:8080") and lab.assign())
+    assert lab.call(19333, "master_pb.Seaweed/Assign", b"\x08\x01", far=True)[0] == "0"
+
+
+def bucket_names(lab):
+    """No page, report, metric or error tells an outsider a bucket's name, and a follower tells an operator everything."""
+    name, gone, ports = "layoffs-in-march", "merger-talks", (9333, 9334, 9335)
+    peers = ",".join(f"{NEAR}:{port}" for port in ports)
+    for port in ports:
+        lab.launch(f"master{port}", "master", f"-port={port}", f"-peers={peers}", f"-metricsPort={port + 100}")
+    lab.launch("volume", "volume", f"-master={peers}", "-metricsPort=9327")
+    lab.wait("a volume", lambda: lab.assign("collection=ordinary"))
+    for words in (["create", name], ["create", gone], ["delete", gone], ["set", name, "-quota=1MB"]):
+        lab.tool("bucket", *words, f"-master={peers}")
+    names = next(one["Id"] for one in lab.http("GET", f"http://{NEAR}:8080/status").json()["Volumes"] if name in one["Collection"])
+    lab.named["volume"].kill()
+    lab.wait("the issue", lambda: f"names of bucket {name}".encode() in lab.http("GET", f"http://{NEAR}:9333/cluster/report").body)
+
+    def compare(pages):
+        for page in pages:
+            assert name.encode() in lab.http("GET", f"http://{NEAR}:{page}").body, f"an operator misses the name at {page}"
+            for headers in ({}, {"X-Weed-Forwarded": "0123456789abcdef, admitted"}):
+                seen = lab.http("GET", f"http://{NEAR}:{page}", far=True, headers=headers).body.decode()
+                assert "layoffs" not in seen and "merger" not in seen, f"{page}: {seen}"
+    master_pages = [f"{port}{path}" for port in ports for path in ("/", "/cluster/report", f"/ui/volume?id={names}")]
+    compare(master_pages)
+    report = lab.http("GET", f"http://{NEAR}:9333/cluster/report", far=True).json()
+    assert "unreadable" in [trouble["effect"] for trouble in report["troubles"]], report
+    lab.launch("volume", "volume", f"-master={peers}", "-metricsPort=9327")
+    lab.wait("the server", lambda: lab.knows(f"{NEAR}:8080") and name.encode() in lab.http("GET", f"http://{NEAR}:9327/metrics").body)
+    leader = int(lab.http("GET", f"http://{NEAR}:9333/cluster/report").json()["leader"].split(":")[1])
+    compare([*master_pages, "8080/status", "8080/ui/index.html", "9327/metrics", f"{leader + 100}/metrics"])
+
+    # An outsider keeps every series and the ordinary collections, but cannot search for a name.
+    inside, outside = (lab.http("GET", f"http://{NEAR}:9327/metrics", far=far).body.decode() for far in (False, True))
+    assert outside.count('collection="s3') == inside.count('collection="s3') and 'collection="ordinary"' in outside
+    assert b"s3names_" not in lab.http("GET", f"http://{NEAR}:8080/ui/index.html?q=layo", far=True).body.split(b"Recent events")[0]
+    refusal = lab.http("GET", f"http://{NEAR}:8080/{names},0100000000", far=True)
+    assert refusal.status == 401 and "layoffs" not in str(refusal.headers)
+
+
+def lent_addresses(lab):
+    """Proxies, web pages, links and foreign host names do not get the rights of the machine that they come from."""
+    lab.launch("master", "master", f"-peers={NEAR}:9333,{NEAR}:9334", "-allowedHosts=ops.example")
+    lab.launch("other", "master", f"-peers={NEAR}:9333,{NEAR}:9334", "-allowedHosts=ops.example", "-port=9334")
+    lab.launch("volume", "volume", f"-master={NEAR}:9333", "-publicUrl=files.example:8080")
+    fid, url, _ = lab.wait("a volume", lambda: lab.assign("collection=kept"))
+    deleted = lab.assign("collection=kept")[1]
+    assert [lab.http("PUT", url, b"kept").status, lab.http("PUT", deleted, b"gone").status, lab.http("DELETE", deleted).status] == [201, 201, 202]
+    browser = {"User-Agent": "Mozilla/5.0 AppleWebKit/537.36"}
+    senders = [(401, {header: NEAR}) for header in ("X-Forwarded-For", "X-Real-IP", "Via")] + [
+        (401, {"Forwarded": f"for={NEAR}"}), (403, {"Origin": "http://a.example"}), (403, {"Sec-Fetch-Site": "cross-site"}),
+        (403, browser | {"Host": "rebound.example", "Referer": "http://rebound.example/"})]
+    nodes = [lab.http("GET", f"http://{NEAR}:{port}/cluster/status").json()["Node"] for port in (9334, 9333)]
+    for port, other_node in zip((9333, 9334), nodes):
+        def ask(path, headers, method="GET", port=port):
+            return lab.http(method, f"http://{NEAR}:{port}{path}", headers=headers).status
+        for status, headers in senders:
+            for claim in ({}, {"X-Weed-Forwarded": other_node}):
+                for path in ("/dir/assign", "/dir/status", f"/dir/lookup?fileId={fid}", "/col/delete?collection=kept"):
+                    assert ask(path, headers | claim) == status, (port, path, headers, claim)
+        for path in ("/dir/assign", "/vol/grow?count=1", "/vol/vacuum", "/col/delete?collection=kept", f"/delete?fid={fid}"):
+            assert ask(path, browser | {"Sec-Fetch-Site": "none"}) == 403, path
+            assert ask(path, {"Host": "master.lan"}) == (200 if path == "/dir/assign" else 403), path
+        for host in ("localhost", "OPS.example:80", socket.gethostname(), "[::1]:9333"):
+            assert ask("/dir/status", browser | {"Host": host}) == ask("/vol/grow?count=1", {"Host": host}) == 200, host
+        assert ask("/vol/grow?count=1", {"Host": "master.lan"}, "POST") == 200
+    for status, headers in senders:
+        assert [lab.http(method, url, data, headers=headers).status for method, data in (("PUT", b"new"), ("DELETE", None))] == [status] * 2, headers
+        assert lab.http("GET", f"{deleted}?readDeleted=true", headers=headers).status == 404, headers
+        assert lab.http("GET", url, headers=headers).body == b"kept", headers
+    assert [lab.http("GET", f"{deleted}?readDeleted=true", far=far).status for far in (False, True)] == [200, 404]
+    listing = f"http://{NEAR}:8080/live?volume={fid.split(',')[0]}"
+    assert [lab.http("GET", listing, headers={"Host": host}).status for host in ("files.example", "rebound.example")] == [200, 403]
+
+    # Behind a trusted proxy, the client counts, also at the master or server that the request is passed to.
+    for name, words in (("master", []), ("other", ["-port=9334"])):
+        lab.named[name].kill()
+        lab.launch(name, "master", f"-peers={NEAR}:9333,{NEAR}:9334", f"-trustedProxies={FAR}", *words)
+    lab.launch("relay", "volume", f"-master={NEAR}:9333", "-port=8081", f"-trustedProxies={FAR}")
+    proxied = {"X-Forwarded-For": NEAR, "X-Real-IP": NEAR, "X-Forwarded-Proto": "https", "Via": "1.1 proxy"}
+    for port in (9333, 9334):
+        lab.wait("an assign", lambda port=port: lab.http("GET", f"http://{NEAR}:{port}/dir/assign", far=True, headers=proxied).status == 200)
+    lab.wait("an upload", lambda: lab.http("PUT", f"http://{NEAR}:8081/{fid}", b"new", far=True, headers=proxied).status == 201)
+
+
+def many_connections(lab):
+    """An outsider that keeps opening connections, idle or not, shuts nobody else out of any port."""
+    lab.launch_exactly("server", ["prlimit", "--nofile=1024:1024", WEED, "server", f"-ip={NEAR}", "-dir=."])
+    url = lab.wait("a volume", lab.assign)[1]
+    assert lab.http("PUT", url, b"data").status == 201
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    kinds = [(8080, b""), (9333, b"GET / HTTP/1.1\r\n"), (8080, b"GET /healthz HTTP/1.1\r\nHost: h\r\nX-Weed-Peer: h\r\n\r\n"), (19333, http2.PREFACE)]
+    for port, greeting in kinds:
+        with contextlib.ExitStack() as held:
+            def flood(port=port, greeting=greeting, held=held):
+                for _ in range(1200):
+                    with contextlib.suppress(OSError):
+                        held.enter_context(socket.create_connection((NEAR, port), 5)).sendall(greeting)
+            lab.on_host(True, flood)
+            assert lab.http("GET", url).body == b"data" and lab.assign(), (port, greeting)
+            assert lab.call(19333, "master_pb.Seaweed/Assign", b"\x08\x01")[0] == "0", (port, greeting)
+        lab.wait("the outsider's turn", lambda: lab.http("GET", url, far=True).body == b"data")
 
 
 def lost_master(lab):
@@ -316,6 +449,22 @@ def token_holder(lab):
     pages = [lab.http("GET", f"http://{NEAR}:{path}").body.decode() for path in ("9333/", "9333/cluster/report", "8080/status")]
     for text in [*pages, *map(lab.log, lab.named)]:
         assert not any(word in text for word in (WRITE_KEY, READ_KEY, "eyJ")), "a secret is shown"
+
+
+def token_limits(lab):
+    """With only a write key, a token reaches neither the ids beyond its assign, nor other files through a manifest."""
+    keys = f'[jwt.signing]\nkey = "{WRITE_KEY}"\n'
+    lab.launch("master", "master", security=keys), lab.launch("near", "volume", f"-master={NEAR}:9333", security=keys)
+    fid, url, token = lab.wait("a volume", lambda: lab.assign("count=2"))
+    assert [lab.http("PUT", url + suffix, b"data", token, far=True).status for suffix in ("", "_1", "_2")] == [201, 201, 401]
+    one = lab.http("GET", f"http://{NEAR}:9333/dir/lookup?fileId={fid}_1").headers["authorization"][7:]
+    assert [lab.http("DELETE", url + suffix, token=one, far=True).status for suffix in ("", "_1")] == [401, 202]
+    _, own, token = lab.assign()
+    manifest = json.dumps({"size": 4, "chunks": [{"fid": fid, "offset": 0, "size": 4}]}).encode()
+    assert [lab.http("PUT", f"{own}?cm=true", manifest, token, far=far).status for far in (True, False)] == [401, 201]
+    # A page on an admitted machine needs a token, and then has only what that covers.
+    page = {"Origin": "http://a.example"}
+    assert [lab.http("PUT", own + query, b"data", token, headers=page).status for query in ("", "?cm=true", "?type=replicate")] == [201, 403, 403]
 
 
 def start_local_cluster(lab, security):
@@ -431,4 +580,5 @@ def main(*functions, needs_seaweedfs=False):
 
 
 if __name__ == "__main__":
-    main(joining, s3_port_alone, behind_proxy, strangers, warning_period, lost_master, token_holder, rotation, commands, gateways, needs_seaweedfs=True)
+    main(joining, s3_port_alone, behind_proxy, strangers, warning_period, migration_ends, bucket_names, lent_addresses, many_connections,
+         lost_master, token_holder, token_limits, rotation, commands, gateways, needs_seaweedfs=True)

@@ -158,8 +158,6 @@ import Testing
                     "CCCCCCCC CCCCCCCC CCCCCCCC CCCCCCCC CCCCCCCC CCCCCCCC CCCCCCCC CCCCCCCC"
                 case (.publicUploads, .unlisted, _):
                     "TCCLTTTT TCCLTTTT TCCLTTTT CCCCCCCC CCCCCCCC CCCCCCCC CCCCCCCC CCCCCCCC"
-                case (_, .remote, .absent):
-                    "T++LTTTT T++LTTTT TC+LTTTT T++TTTTT T++TTTTT TC+TTTTT TTTTTTTT T++TTTTT"
                 case (_, .remote, _):
                     "T++LTTTT TC+LTTTT TC+LTTTT T++TTTTT TC+TTTTT TC+TTTTT TTTTTTTT T++TTTTT"
                 }

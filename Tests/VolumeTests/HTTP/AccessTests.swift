@@ -81,14 +81,14 @@ extension VolumeConfiguration {
                 }
             }
             let file = "/3,07c0ffee42"
-            #expect(try await status("PUT", file) == 201)
+            #expect(try await server.post(file, [1]).status == 201)
             for method in ["PUT", "DELETE"] {
+                #expect(try await status(method, file) == 403)
                 #expect(
                     try await status(method, file, [("\(MemberMessage.epochHeader)", "1")]) == 403)
                 #expect(try await status(method, file + "?type=replicate") == 403)
             }
             #expect(try await status("GET", file) == 200)
-            #expect(try await status("DELETE", file) == 202)
         }
     }
 
@@ -115,7 +115,7 @@ extension VolumeConfiguration {
             let refused = try await server.post("/3,01637037d6", [1])
             #expect(refused.status == 401)
             #expect(refused.text.hasPrefix(#"{"error":"wrong jwt: no token"#))
-            let jwt = try #require(keys.sign("3,01637037d6"))
+            let jwt = try #require(keys.sign("3,01637037d6", count: 2))
             #expect(try await server.post("/3,01637037d6?jwt=\(jwt)", [1]).status == 201)
             let bearer = [("Authorization", "BEARER \(jwt)")]
             #expect(try await server.post("/3,01637037d6_1", [1], headers: bearer).status == 201)

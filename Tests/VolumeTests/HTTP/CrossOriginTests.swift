@@ -1,3 +1,4 @@
+import Access
 import Testing
 
 @testable import Volume
@@ -10,7 +11,10 @@ import Testing
     func exposed() async throws {
         try await CopiesFixture.run(2) { cluster in
             try await cluster.makeVolume(3, on: [0], replication: 0)
+            var open = AccessPolicy()
+            open.isInsecure = true
             for server in [cluster[0], cluster[1]] {
+                server.service.configuration.access.replace(with: open)
                 let path = Self.path
                 let origin = Self.origin
                 let responses = [

@@ -9,11 +9,11 @@ import Testing
     private let file = "/3,01637037d6"
 
     private func withDeletedFile(
-        _ readers: DeletedFileReaders, _ body: (ServiceFixture) async throws -> Void
+        _ readers: DeletedFileReaders?, _ body: (ServiceFixture) async throws -> Void
     ) async throws {
         try await ServiceFixture.run({
             $0.publicPort = 0
-            $0.deletedFileReaders = readers
+            if let readers { $0.deletedFileReaders = readers }
         }) {
             server async throws in
             #expect(try await server.post(file, [65]).status == 201)
@@ -43,7 +43,7 @@ import Testing
     }
 
     @Test func anUnlistedCallerReadsOnlyExistingFilesOnTheMainPort() async throws {
-        try await withDeletedFile(.writers) { server async throws in
+        try await withDeletedFile(nil) { server async throws in
             let access = server.service.configuration.access
             access.replace(
                 with: AccessPolicy(whiteList: [IPNetwork("10.0.0.0/8")].compactMap(\.self)))

@@ -65,7 +65,7 @@ struct ServiceFixture {
     func send(
         _ method: String, _ path: String, _ headers: [(String, String)] = [], body: [UInt8]? = nil
     ) async throws -> TestResponse {
-        var head = "\(method) \(path) HTTP/1.1\r\nHost: test\r\nConnection: close\r\n"
+        var head = "\(method) \(path) HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n"
         for (name, value) in headers { head += "\(name): \(value)\r\n" }
         if let body { head += "Content-Length: \(body.count)\r\n" }
         let connection = try await connect()

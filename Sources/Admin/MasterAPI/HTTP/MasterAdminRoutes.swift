@@ -1,3 +1,4 @@
+package import Access
 import Bytes
 import Glibc
 package import HTTPClient
@@ -22,16 +23,16 @@ package final class MasterAdminRoutes: MasterAdminHandler {
     }
 
     package func show(
-        _ route: Route, _ request: HTTPRequest, _ exchange: Exchange, showsCookies: Bool
+        _ route: Route, _ request: HTTPRequest, _ exchange: Exchange, isAdmitted: Bool
     ) {
         if route == .clusterReport {
-            return pages.report(request, exchange, showsCookies: showsCookies)
+            return pages.report(request, exchange, isAdmitted: isAdmitted)
         }
-        pages.page(route, request, exchange, showsCookies: showsCookies)
+        pages.page(route, request, exchange, isAdmitted: isAdmitted)
     }
 
-    package func refuseFilePage(_ request: HTTPRequest, _ exchange: Exchange) {
-        pages.refuseFilePage(request, exchange)
+    package func refuseFilePage(_ request: HTTPRequest, _ exchange: Exchange, from caller: Caller) {
+        pages.refuseFilePage(request, exchange, from: caller)
     }
 
     /// Builds a response off the event loop and sends it; for routes that scan all volumes.

@@ -15,7 +15,9 @@ struct ReportRoute {
     ///
     /// `isLeader` describes the master that the client has asked, because scripts find the leader
     /// by it.
-    func reply(_ peers: PeerVersions, isForwarded: Bool, pretty: Bool) -> Reply {
+    func reply(_ peers: PeerVersions, _ disclosure: Disclosure, isForwarded: Bool, pretty: Bool)
+        -> Reply
+    {
         var affected = AffectedBuckets()
         let cluster = ClusterView.of(core) { affected.add($0) }
         let view = cluster.masters
@@ -31,7 +33,7 @@ struct ReportRoute {
         let survey = LeaderSurvey(cluster, core)
         var report = ClusterReport(
             isLeader: view.isOwn && !isForwarded,
-            troubles: HealthIssues(core: core).all(cluster, survey).map {
+            troubles: disclosure.shown(HealthIssues(core: core).all(cluster, survey)).map {
                 ClusterReport.Trouble($0)
             },
             masters: MasterRow.rows(core, view, peers).map { ClusterReport.MasterEntry($0) })
@@ -45,11 +47,20 @@ struct ReportRoute {
             report.bucketSummary?.affected = affected.groups(survey.leader)
             report.survives = survey.disks?.survival
         }
+        if disclosure == .withoutBuckets { report.removeBucketNames() }
         return .document(report, pretty: pretty)
     }
 }
 
 extension ClusterReport {
+    /// Removes the lists of buckets, and the texts of other processes, which may name buckets or objects.
+    fileprivate mutating func removeBucketNames() {
+        bucketSummary?.removeNames()
+        mirror?.problems = nil
+        lastBackup?.error = nil
+        for index in backups?.indices ?? 0..<0 { backups?[index].error = nil }
+    }
+
     fileprivate mutating func add(_ leader: ClusterView.LeaderHealth, _ peers: PeerVersions) {
         let topology = leader.view.topology
         let bases = topology.baseTotals

@@ -8,7 +8,7 @@ import Master
 import Model
 import Pages
 
-/// Serves the HTML pages and the health report, and hides the cookies of file ids in them.
+/// Serves the HTML pages and the health report, and hides in them what only admitted callers may see.
 struct PageRoutes {
     let core: MasterCore
     /// The source of the versions in reports and pages.
@@ -18,7 +18,7 @@ struct PageRoutes {
     let fileChecks = FileChecks()
     let objectCounts = ObjectCounts()
 
-    func report(_ request: HTTPRequest, _ exchange: Exchange, showsCookies: Bool) {
+    func report(_ request: HTTPRequest, _ exchange: Exchange, isAdmitted: Bool) {
         guard request.method == .get || request.method == .head else {
             return Reply.methodNotAllowed("GET, HEAD").send(request, exchange)
         }
@@ -26,16 +26,17 @@ struct PageRoutes {
             await MarkerSurvey(core).update()
             let peers = await survey.versions(core)
             var reply = ReportRoute(core: core).reply(
-                peers, isForwarded: request.hasHeader("x-weed-forwarded"),
+                peers, Disclosure(isAdmitted: isAdmitted, core),
+                isForwarded: request.hasHeader("x-weed-forwarded"),
                 pretty: !(request.query["pretty"] ?? "").isEmpty)
-            if !showsCookies {
-                reply.body = ByteBuffer(bytes: CookieMask.json(reply.body.readableBytesView))
+            if !isAdmitted {
+                reply.body = ByteBuffer(bytes: PublicText.json(reply.body.readableBytesView))
             }
             reply.sendLater(request, exchange)
         }
     }
 
-    func page(_ route: Route, _ request: HTTPRequest, _ exchange: Exchange, showsCookies: Bool) {
+    func page(_ route: Route, _ request: HTTPRequest, _ exchange: Exchange, isAdmitted: Bool) {
         let isReading = request.method == .get || request.method == .head
         guard isReading || route == .page || route == .ownPage else {
             return Reply.methodNotAllowed("GET, HEAD").send(request, exchange)
@@ -46,21 +47,21 @@ struct PageRoutes {
             do throws(PageFailure) {
                 // The lookup masks its own texts, because its link needs the cookie, and the name of an
                 // object may look like a file id.
-                reply = .page(
-                    200, try await html(route, request), showsCookies: showsCookies || isLookup)
+                let page = try await html(route, request, Disclosure(isAdmitted: isAdmitted, core))
+                reply = .page(200, page, isWhole: isAdmitted || isLookup)
             } catch {
                 reply = .page(
-                    error.status, error.html(core), showsCookies: showsCookies && !isLookup)
+                    error.status, error.html(core), isWhole: isAdmitted && !isLookup)
             }
             reply.sendLater(request, exchange)
         }
     }
 
     /// Responds with 401 and a page, because a browser shows nothing useful for an empty body.
-    func refuseFilePage(_ request: HTTPRequest, _ exchange: Exchange) {
-        let refusal = core.policy.refusal(of: Caller(exchange.remoteAddress), on: "master")
+    func refuseFilePage(_ request: HTTPRequest, _ exchange: Exchange, from caller: Caller) {
+        let refusal = core.policy.refusal(of: caller, on: "master")
         let failure = PageFailure(401, "This address may not look up files", refusal)
-        var reply = Reply.page(failure.status, failure.html(core), showsCookies: false)
+        var reply = Reply.page(failure.status, failure.html(core), isWhole: false)
         reply.refusal = refusal
         reply.send(request, exchange)
     }
@@ -82,9 +83,14 @@ struct PageRoutes {
         return page.html
     }
 
-    private func html(_ route: Route, _ request: HTTPRequest) async throws(PageFailure) -> HTML {
+    private func html(_ route: Route, _ request: HTTPRequest, _ disclosure: Disclosure)
+        async throws(PageFailure) -> HTML
+    {
         let address = TableQuery(prefixes: StatusPage.tables) { request.query[$0] }
         switch route {
+        case .volumePage where disclosure == .withoutBuckets:
+            throw PageFailure(
+                401, "This caller may not see volumes", Disclosure.hint.filter { $0 != "`" })
         case .volumePage: return try VolumePage.html(core, id: request.query["id"] ?? "", address)
         case .filePage:
             return try await FilePage.html(
@@ -94,14 +100,14 @@ struct PageRoutes {
             await MarkerSurvey(core).update()
             await objectCounts.update(core, client)
             let peers = await survey.versions(core)
-            return StatusPage.html(core, address, peers, objectCounts)
+            return StatusPage.html(core, address, peers, objectCounts, disclosure)
         }
     }
 }
 
 extension Reply {
-    fileprivate static func page(_ status: Int, _ page: HTML, showsCookies: Bool) -> Reply {
-        let text = showsCookies ? page.markup : CookieMask.text(page.markup)
+    fileprivate static func page(_ status: Int, _ page: HTML, isWhole: Bool) -> Reply {
+        let text = isWhole ? page.markup : PublicText.text(page.markup)
         return Reply(status: status, contentType: Reply.html, body: ByteBuffer(string: text))
     }
 }

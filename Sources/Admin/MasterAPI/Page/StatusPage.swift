@@ -45,12 +45,14 @@ enum StatusPage {
 
     static func html(
         _ core: MasterCore, _ address: TableQuery, _ peers: PeerVersions = PeerVersions(),
-        _ counts: ObjectCounts = ObjectCounts()
+        _ counts: ObjectCounts = ObjectCounts(), _ disclosure: Disclosure = .everything
     ) -> HTML {
         let view = ClusterView.of(core)
         let masters = MasterRow.rows(core, view.masters, peers)
         let survey = LeaderSurvey(view, core)
-        var page = frame(core, HealthIssues(core: core).all(view, survey), verdict: "")
+        let issues = disclosure.shown(HealthIssues(core: core).all(view, survey))
+        let events = disclosure == .everything ? [core.events.section] : []
+        var page = frame(core, issues, verdict: "")
         if !masters.isEmpty {
             page.facts = [
                 ("Masters up", "\(masters.count(where: \.state.isUp)) of \(masters.count)")
@@ -67,7 +69,7 @@ enum StatusPage {
                     servers and volumes.</p>
                     """
             }
-            page.sections = [mastersSection, core.events.section]
+            page.sections = [mastersSection] + events
             return page.html
         }
         let leader = survey.leader
@@ -89,10 +91,15 @@ enum StatusPage {
         let disks = DiskRow.rows(leader, disconnected: survey.summary.disconnected, peers)
         let servers = sections(disks, leader.health.absentServers, address, core.advertised)
         let jobs = sections(leader.view.scheduler.jobs, address)
-        if health.isInUse {
+        if disclosure == .withoutBuckets {
+            page.summary += "<p>\(Disclosure.hint.filter { $0 != "`" })</p>"
+            page.sections = servers + [history]
+            GatewayList(leader.view.gateways).add(to: &page, address)
+            page.sections.append(mastersSection)
+        } else if health.isInUse {
             // An operator of buckets seldom needs file ids, collections and volumes.
             page.sections = [buckets(health, survey, counts, address)] + servers + [history] + jobs
-            page.sections.append(core.events.section)
+            page.sections += events
             GatewayList(leader.view.gateways).add(to: &page, address)
             let areUp = masters.allSatisfy { $0.state == .up }
             page.sections.append(mastersSection.folded(if: areUp, unlessUsed: "m-", in: address))
@@ -101,7 +108,7 @@ enum StatusPage {
             page.summary += lookup(core)
             page.sections = [history, mastersSection] + servers
             page.sections += sections(leader.view, volumes, address, core, areFolded: false)
-            page.sections += jobs + [core.events.section]
+            page.sections += jobs + events
         }
         return page.html
     }

@@ -40,10 +40,8 @@ enum FixedRoute: String, CaseIterable {
         }
     }
 
-    /// Whether web pages may use the route.
-    ///
-    /// Any page can read this server's responses, so the lists of file ids are closed to them too.
-    var isOpenToPages: Bool { permission == .anyone }
+    /// Any page can read this server's responses, so the lists of file ids count as administration too.
+    var purpose: Purpose { permission == .anyone ? .readingBesideFiles : .administering }
 }
 
 /// Serves each ``FixedRoute``.
@@ -59,10 +57,12 @@ package struct VolumeAdminRoutes: VolumeAdminHandler {
             return true
         }
         let fileID = route == .undelete ? request.query["fid"] : nil
-        guard service.authorize(route.permission, request, exchange, fileID: fileID) else {
+        guard
+            service.authorize(
+                route.permission, request, exchange, for: route.purpose, fileID: fileID)
+        else {
             return true
         }
-        if !route.isOpenToPages, service.refusePages(request, exchange) { return true }
         switch route {
         case .status: status(request, exchange)
         case .health: service.respondEmpty(exchange, to: request, service.isHealthy ? 200 : 503)
@@ -143,14 +143,12 @@ package struct VolumeAdminRoutes: VolumeAdminHandler {
                 exchange, to: request, 404, type: "text/plain; charset=utf-8",
                 body: ByteBuffer(string: text))
         }
-        // The script of another origin could read the page, and its request has `Origin`.
-        let showsCookies =
-            service.configuration.access.showsCookies(to: exchange) && !request.hasHeader("origin")
+        let isAdmitted = service.configuration.access.admitsReader(request, exchange)
         let address = TableQuery(prefixes: VolumeServerPage.tables) { request.query[$0] }
         // Render off the event loop, because a server may have very many volumes.
         Task {
-            let markup = VolumeServerPage.html(service, address).markup
-            let html = showsCookies ? markup : CookieMask.text(markup)
+            let markup = VolumeServerPage.html(service, address, isAdmitted: isAdmitted).markup
+            let html = isAdmitted ? markup : PublicText.text(markup)
             exchange.loop.execute {
                 service.respond(
                     exchange, to: request, 200, type: "text/html; charset=utf-8",

@@ -9,12 +9,12 @@ private final class StatusStream: BodySource {
     private(set) var document: StatusDocument
     /// A piece that was written before the response began.
     var first: ByteBuffer?
-    private let showsCookies: Bool
+    private let isAdmitted: Bool
     private let loop: Loop
 
-    init(_ document: StatusDocument, showsCookies: Bool, on loop: Loop) {
+    init(_ document: StatusDocument, isAdmitted: Bool, on loop: Loop) {
         self.document = document
-        self.showsCookies = showsCookies
+        self.isAdmitted = isAdmitted
         self.loop = loop
     }
 
@@ -24,10 +24,10 @@ private final class StatusStream: BodySource {
             self.document = result.rest
             then(ByteBuffer(bytes: result.piece))
         }
-        Task.detached { [document, showsCookies] in
+        Task.detached { [document, isAdmitted] in
             var rest = document
             let piece = rest.nextPiece()
-            finish((rest, showsCookies ? piece : CookieMask.json(piece)))
+            finish((rest, isAdmitted ? piece : PublicText.json(piece)))
         }
     }
 
@@ -45,7 +45,8 @@ extension VolumeAdminRoutes {
     func status(_ request: HTTPRequest, _ exchange: Exchange) {
         let stream = StatusStream(
             StatusDocument(service, pretty: request.wantsPretty),
-            showsCookies: service.configuration.access.showsCookies(to: exchange), on: exchange.loop
+            isAdmitted: service.configuration.access.admitsReader(request, exchange),
+            on: exchange.loop
         )
         stream.writePiece { [self] piece in
             guard !stream.document.isComplete else {

@@ -1,3 +1,4 @@
+import Access
 import HTTPClient
 import Model
 import Needles
@@ -11,7 +12,7 @@ enum VolumeServerPage {
     /// The query parameter prefixes of the volume, directory and shard tables.
     static let tables = ["", "d-", "s-"]
 
-    static func html(_ service: VolumeService, _ address: TableQuery) -> HTML {
+    static func html(_ service: VolumeService, _ address: TableQuery, isAdmitted: Bool) -> HTML {
         let volumes = StatusJSON.sorted(service.store.volumes)
         let directories = DirectoryTableRow.rows(service, volumes)
         let scrub = ScrubSummary(service)
@@ -51,7 +52,12 @@ enum VolumeServerPage {
         let table = Table<VolumeInfo>.volumes(
             address, limit: service.store.volumeSizeLimit, phases: phases, thinSizes: thinSizes)
         let search = table.search.lowercased()
-        let found = volumes.filter { $0.isFound(by: search, phases[$0.id]) }
+        let found = (isAdmitted ? volumes : volumes.map(\.withoutBucket)).filter {
+            $0.isFound(by: search, phases[$0.id])
+        }
+        // A browser's refresh is not admitted, since an uploaded page could have sent it.
+        page.refreshes =
+            !isAdmitted || volumes.allSatisfy { CollectionKind($0.collection) == .files }
         page.sections = [
             Page.Section(
                 id: "directories", title: "Data directories",
@@ -125,6 +131,14 @@ struct DirectoryTableRow {
 }
 
 extension VolumeInfo {
+    /// The volume without its bucket's name, which a search would otherwise reveal letter by letter.
+    fileprivate var withoutBucket: VolumeInfo {
+        var info = self
+        info.collection = PublicText.withoutBuckets(collection)
+        info.readOnlyReason = readOnlyReason.map(PublicText.text)
+        return info
+    }
+
     /// Whether a search text equals the volume's id, or occurs in its collection or state.
     fileprivate func isFound(by text: String, _ phase: ReplicaPhase?) -> Bool {
         text.isEmpty || text == "\(id)" || collection.lowercased().contains(text)

@@ -1,6 +1,9 @@
 import Access
 import ClusterClient
 import CommandSupport
+import Dispatch
+import Flags
+import Model
 import Security
 import Sockets
 import Locks
@@ -31,11 +34,21 @@ final class AccessSettings: Sendable {
         self.ownAddress = ownAddress
         optionsPath = flags.optionsPath
         control = AccessControl()
+        let given = [ownAddress, flags.bind, flags.metricsIP, MachineName.plain, MachineName.short]
+        control.hostNames.insert(given.compactMap(\.self) + (try Self.allowedHosts(flags)))
+        // The lookup may wait for DNS, which must not delay the start.
+        DispatchQueue.global().async { [names = control.hostNames] in
+            if let name = MachineName.lookUpFull() { names.insert([name]) }
+        }
         do {
             try prepare(security)()
         } catch {
             throw CommandFailure.state(error.description)
         }
+    }
+
+    private static func allowedHosts(_ flags: ProcessFlags) throws -> [String] {
+        try CommaList.items(flags.allowedHosts).map { try Checked.hostName($0, "allowedHosts") }
     }
 
     /// Stores new flag values, which take effect at the next reload of the security settings.

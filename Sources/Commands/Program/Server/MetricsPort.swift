@@ -1,3 +1,4 @@
+import Access
 import Bytes
 import ClusterClient
 import CommandSupport
@@ -13,12 +14,12 @@ struct MetricsPort: Sendable {
 
     /// Starts the server, or returns `nil` if it is disabled.
     func start(
-        _ sources: MetricsSources, on loops: Loops, logger: Logger
+        _ sources: MetricsSources, behind proxies: TrustedProxies, on loops: Loops, logger: Logger
     ) async throws(CommandFailure) -> HTTPServer? {
         guard port > 0 else { return nil }
         do {
             return try await HTTPServer.start(
-                host: host, port: port, loops: loops, logger: logger,
+                host: host, port: port, loops: loops, logger: logger, proxies: proxies,
                 handler: Handler(sources: sources))
         } catch {
             throw StartFailure.make(error, bind: host, port: port, "metricsPort")
@@ -31,8 +32,12 @@ struct MetricsPort: Sendable {
         func handle(_ request: HTTPRequest, _ exchange: Exchange) {
             switch (request.method, request.path) {
             case (.get, "/metrics"), (.head, "/metrics"):
+                let caller = Caller(request, exchange, .reading, sources.access.hostNames)
+                let isAdmitted = sources.access.policy.admits(caller)
                 Task {
-                    let body = await ByteBuffer(string: sources.text())
+                    let text = await sources.text()
+                    let body = ByteBuffer(
+                        string: isAdmitted ? text : PublicText.withoutBuckets(text))
                     exchange.enqueue {
                         $0.respond(200, body: .bytes(body)) {
                             $0.add("Content-Type", MetricsSources.contentType)

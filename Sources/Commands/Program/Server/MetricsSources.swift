@@ -21,7 +21,7 @@ final class MetricsSources: Sendable {
     /// The ports with certificates of their own, to which `tls.mode` does not apply.
     private let furtherEndpoints = Mutex<[TLSEndpoint]>([])
     private let startSeconds = clock(CLOCK_REALTIME)
-    private let access: AccessControl
+    let access: AccessControl
     private let accessLog: AccessLog?
 
     init(access: AccessControl, accessLog: AccessLog?) {

@@ -18,6 +18,7 @@ struct ProcessFlags {
     let accessLog: String?
     let idleTimeout: Int
     let trustedProxies: String
+    let allowedHosts: String
     let optionsPath: String?
 
     init(_ flags: FlagReader) {
@@ -44,8 +45,8 @@ struct ProcessFlags {
             "guard.enforce",
             """
             Whether a master refuses volume servers, filers and tools that may not write (true), or \
-            serves them with a warning (false). Default: true in a new cluster with a white list or \
-            token keys. Unless this is false, a cluster with S3 refuses new volume servers that may not write.
+            serves them with a warning (false). Default: it refuses all but the volume servers that \
+            it already knows, unless it has replaced a SeaweedFS master.
             """)
         threads = flags.optional(
             "threads",
@@ -77,7 +78,14 @@ struct ProcessFlags {
             "trustedProxies", default: "",
             """
             Comma-separated addresses and networks of reverse proxies. For their requests, the \
-            white list and the logs use the client in X-Forwarded-For or Forwarded.
+            white list and the logs use the client in X-Forwarded-For or Forwarded. Requests that \
+            any other proxy has forwarded are not admitted.
+            """)
+        allowedHosts = flags.value(
+            "allowedHosts", default: "",
+            """
+            Comma-separated further host names of this server, under which browsers may see its whole \
+            status, and a GET may administer it.
             """)
         optionsPath = flags.optionsPath
         flags.takeForeignServerFlags()
@@ -303,8 +311,8 @@ struct VolumeFlags {
             prefix + "readMode", default: .proxy,
             "How to serve reads of volumes on other servers: local, proxy or redirect.")
         readDeleted = flags.value(
-            prefix + "readDeleted", default: .anyone,
-            "Who may read a deleted file with ?readDeleted=true: anyone, or writers.")
+            prefix + "readDeleted", default: .writers,
+            "Who may read a deleted file with ?readDeleted=true: writers, or anyone.")
         offsetBytes = flags.value(
             prefix + "offsetBytes", default: 0,
             "Index format for SeaweedFS, if the volumes do not show it: 4, or 5 for its large-disk "

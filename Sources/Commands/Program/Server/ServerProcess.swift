@@ -118,7 +118,7 @@ struct ServerProcess: Sendable {
         let metrics: HTTPServer?
         do {
             metrics = try await settings.metrics.start(
-                context.metrics, on: context.loops, logger: logger)
+                context.metrics, behind: settings.proxies, on: context.loops, logger: logger)
             running = try await start(context)
         } catch {
             await context.loops.shutdown()

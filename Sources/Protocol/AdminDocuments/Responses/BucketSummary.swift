@@ -9,7 +9,7 @@ package struct BucketSummary: Sendable, Codable {
         package let form: String
         package let buckets: Int
         /// The first few of the buckets.
-        package let examples: [String]
+        package fileprivate(set) var examples: [String]
 
         package init(form: String, buckets: [String]) {
             self.form = form
@@ -21,7 +21,8 @@ package struct BucketSummary: Sendable, Codable {
 
         /// The names, as in `shop, wiki and 3 more`.
         package var names: String {
-            examples.listed()
+            guard !examples.isEmpty else { return "(only admitted callers see the names)" }
+            return examples.listed()
                 + (buckets > examples.count ? " and \(buckets - examples.count) more" : "")
         }
     }
@@ -36,6 +37,12 @@ package struct BucketSummary: Sendable, Codable {
     package init(stored: [Group], otherVolumes: [CopyCount]) {
         self.stored = stored
         self.otherVolumes = otherVolumes
+    }
+
+    /// Keeps only the number of buckets in each group.
+    package mutating func removeNames() {
+        for index in stored.indices { stored[index].examples = [] }
+        for index in affected.indices { affected[index].examples = [] }
     }
 
     /// Describes a healthy cluster, as in `2 buckets have one copy, 1 bucket has 2 copies`.

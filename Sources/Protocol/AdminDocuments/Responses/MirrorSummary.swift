@@ -29,7 +29,7 @@ package struct MirrorSummary: Sendable, Codable {
     package let pendingVolumeCount, pendingBytes, secondsLeft: UInt64?
     package let pendingVolumes, deletedVolumes, disputedVolumes, damagedVolumes: [VolumeID]?
     package let disputedFiles, damagedFiles: UInt64?
-    package let problems: [Problem]?
+    package var problems: [Problem]?
 
     package init(_ status: MirrorStatus) {
         let findings = status.findings

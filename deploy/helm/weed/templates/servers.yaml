@@ -149,6 +149,8 @@ spec:
             {{- end }}
             {{- if $isMaster }}
             - -guard.enforce=true
+            {{- $service := include "weed.name" $ }}
+            - -allowedHosts={{ $service }},{{ $service }}.$(NAMESPACE),{{ $service }}.$(NAMESPACE).svc,{{ $service }}.$(NAMESPACE).svc.cluster.local
             - -peers={{ include "weed.masters" $ }}
             - -defaultReplication={{ $.Values.replication }}
             {{- else }}
