@@ -27,8 +27,11 @@ final class FailureLog: Sendable {
     init(_ logger: Logger) { self.logger = logger }
 
     /// Logs the first request with each message in a minute, so that a repeated one hides no other.
-    func note(_ error: S3Error, of request: HTTPRequest, by signer: Identity?) {
-        guard error.status >= 500 || error.code == .signatureDoesNotMatch else { return }
+    ///
+    /// A failure that `isLate` has come after the status 200, so its client may never learn the reason.
+    func note(_ error: S3Error, of request: HTTPRequest, by signer: Identity?, isLate: Bool = false)
+    {
+        guard error.status >= 500 || error.code == .signatureDoesNotMatch || isLate else { return }
         let kind = Kind(code: error.code, isSigned: signer != nil)
         let message = Self.shortened(error.message)
         let isFirst = minute.withLock { minute in

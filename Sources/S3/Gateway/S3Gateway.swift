@@ -142,7 +142,8 @@ package final class S3Gateway: RequestHandler {
             error = .notImplemented(
                 "MinIO's admin API: use `weed key`, `weed bucket`, `weed status` and -metricsPort")
         }
-        shared.failures.note(error, of: request, by: context?.signer)
+        shared.failures.note(
+            error, of: request, by: context?.signer, isLate: context?.early?.hasBegun == true)
         // The text names the cluster's servers, which an anonymous caller must not learn.
         if error.isOutage, context?.signer == nil {
             error = S3Error(error.code, "the gateway's log has the reason")

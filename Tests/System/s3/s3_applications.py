@@ -13,6 +13,7 @@
     nginx      the manual's settings pass metadata, signed headers and the reasons for refusals
     caddy      the same
     long       a long copy keeps its connection alive through both proxies, and stops without its client
+    late       a copy or completion that fails after its early 200 looks like no success, and is logged and counted
 
 boto3 is installed under .build-s3-clients. The binary is WEED_BINARY. The servers use free ports on loopback.
 """
@@ -27,6 +28,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from urllib.parse import unquote_plus
+from xml.etree import ElementTree
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
@@ -401,24 +403,25 @@ def website(lab, _):
     check([site.fetch(*request).status for request in [("GET", "/%2e%2e/pics/other"), ("DELETE", "/index.html")]] == [400, 403], "the proxy passes on too much")
 
 
+def begin(via, method, path, body=b"", version="HTTP/1.1", **options):
+    """Sends a request, and returns its open connection."""
+    connection = http.client.HTTPConnection(LOOPBACK, via.port, timeout=60)
+    connection._http_vsn_str = version
+    sender = S3(via.port)
+    sender.fetch = lambda *request: connection.request(*request)
+    sender.send(method, path, body, **options)
+    return connection
+
+
 def long(lab, random):
     s3, data = lab.begin(), random.randbytes(5 * MIB)
     s3.put("pics/a", data)
     query, document = s3.upload("pics/parts", b"a")
     routes = {"direct": s3, "nginx": start_proxy(lab, "nginx", s3), "caddy": start_proxy(lab, "caddy", s3)}
-
-    def begin(via, method, path, body=b"", **options):
-        """Sends a request, and returns its open connection."""
-        connection = http.client.HTTPConnection(LOOPBACK, via.port, timeout=60)
-        sender = S3(via.port)
-        sender.fetch = lambda *request: connection.request(*request)
-        sender.send(method, path, body, **options)
-        return connection
     lab.servers[0].pause()
     with contextlib.ExitStack() as stack:
         stack.callback(lab.servers[0].resume)
         pending = {name: begin(via, "PUT", f"pics/{name}", headers={"x-amz-copy-source": "pics/a"}) for name, via in (routes | {"left": s3}).items()}
-        pending["missing"] = begin(s3, "PUT", "pics/missing", headers={"x-amz-copy-source": "pics/none"})
         pending["parts"] = begin(s3, "POST", "pics/parts", document, query=query)
         # The server is frozen until each response has begun, and has had a blank.
         responses = {name: connection.getresponse() for name, connection in pending.items()}
@@ -426,11 +429,38 @@ def long(lab, random):
         check(set(starts.values()) == {b'<?xml version="1.0" encoding="UTF-8"?>\n '}, f"the responses begin with {starts}")
         responses.pop("left").close(), pending["left"].close()
     ends = {name: re.match(rb" *<(\w+)", response.read())[1].decode() for name, response in responses.items()}
-    check(ends == dict.fromkeys(routes, "CopyObjectResult") | {"missing": "Error", "parts": "CompleteMultipartUploadResult"}, json.dumps(ends))
+    check(ends == dict.fromkeys(routes, "CopyObjectResult") | {"parts": "CompleteMultipartUploadResult"}, json.dumps(ends))
     lab.wait("the abandoned copy to be deleted", lambda: lab.stored_bytes() < 4 * len(data) + 20_000)
     check(s3.names("pics") == sorted(["a", "parts", *routes]) and all(s3.get(f"pics/{name}") == data for name in routes), "the copies are wrong")
 
 
+def late(lab, _):
+    port = lab.free_port()
+    s3 = lab.begin(flags=[f"-metricsPort={port}"])
+    gateway, source = lab.nodes[-1], {"x-amz-copy-source": "pics/none"}
+    query, _ = s3.upload("pics/parts", b"a")
+    routes = {"direct": s3, "nginx": start_proxy(lab, "nginx", s3), "caddy": start_proxy(lab, "caddy", s3)}
+    lab.servers[0].pause()
+    with contextlib.ExitStack() as stack:
+        stack.callback(lab.servers[0].resume)
+        pending = {name: begin(via, "PUT", "pics/copy", headers=source) for name, via in routes.items()}
+        pending["HTTP/1.0"] = begin(s3, "PUT", "pics/copy", version="HTTP/1.0", headers=source)
+        pending["completion"] = begin(s3, "POST", "pics/parts", completion(b"other"), query=query)
+        responses = {name: connection.getresponse() for name, connection in pending.items()}
+    for name, response in responses.items():
+        try:
+            body, is_broken = response.read(), False
+        except http.client.IncompleteRead as error:
+            body, is_broken = error.partial, True
+        check(response.status == 200 and (is_broken or name not in ("direct", "completion")), f"{name}: the response {response.status} ends normally")
+        check(name in ("nginx", "caddy") or b"<Error><Code>" in body, f"{name}: {body} has no reason")
+        with contextlib.suppress(ElementTree.ParseError):
+            check(False, f"{name}: the response is a whole {ElementTree.fromstring(body).tag}")
+    lab.wait("the reasons in the log", lambda: "NoSuchKey" in gateway.log() and "InvalidPart" in gateway.log())
+    metrics = lab.request(port, "/metrics").body
+    check(b'{operation="putObject",code="404"} 4' in metrics and b'{operation="completeUpload",code="400"} 1' in metrics, "the failures are not counted")
+
+
 if __name__ == "__main__":
     python_tools.enter("s3-clients", "boto3==1.43.11")
-    run_scenarios("s3-applications", __doc__, [acls, settings, tags, version2, origins, details, slashes, unknown, creators, nginx, caddy, website, long], GatewayCluster)
+    run_scenarios("s3-applications", __doc__, [acls, settings, tags, version2, origins, details, slashes, unknown, creators, nginx, caddy, website, long, late], GatewayCluster)

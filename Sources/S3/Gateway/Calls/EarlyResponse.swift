@@ -5,17 +5,22 @@ import Sockets
 
 /// Keeps the connection of a long copy or completion alive as AWS does; it is confined to its event loop.
 ///
-/// The status 200 goes out early, and blanks follow it. The document at the end tells the outcome.
+/// The status 200 goes out early, and blanks follow it. Only a success ends with a whole document,
+/// because MinIO's Go library takes any document after that status for one.
 final class EarlyResponse: BodySource {
     /// How long a request stays silent, so that nearly all failures still get their own status.
     private static let delay = Duration.seconds(10)
     private static let interval = Duration.seconds(2)
 
+    private struct LateFailure: Error {}
+
     private let exchange: Exchange
     private var timer: LoopTimer?
-    private var hasBegun = false
+    /// Whether the status 200 has gone out.
+    private(set) var hasBegun = false
     private var unsent = ByteBuffer()
-    private var isComplete = false
+    /// What follows the unsent bytes once the outcome is known; a failure breaks the connection.
+    private var end: Result<ByteBuffer?, any Error>?
     private var waiter: ((Result<ByteBuffer?, any Error>) -> Void)?
 
     /// Starts the delay; the request's body must have been read.
@@ -48,7 +53,14 @@ final class EarlyResponse: BodySource {
             preconditionFailure("a copy, a completion and an error each have a document")
         }
         _ = document.readSlice(length: XMLWriter.declaration.utf8.count)
-        isComplete = true
+        if response.status == 200 {
+            end = .success(nil)
+        } else {
+            // A proxy that speaks HTTP/1.0 hides the broken connection. The error therefore lacks its
+            // end tag, so that no parser accepts it, while a person can still read the reason.
+            document = ByteBuffer(bytes: document.readableBytesView.dropLast("</Error>".utf8.count))
+            end = .failure(LateFailure())
+        }
         send(document)
         return true
     }
@@ -61,8 +73,8 @@ final class EarlyResponse: BodySource {
     func next(_ then: @escaping (Result<ByteBuffer?, any Error>) -> Void) {
         if unsent.readableBytes > 0 {
             then(.success(Swift.exchange(&unsent, with: ByteBuffer())))
-        } else if isComplete {
-            then(.success(nil))
+        } else if let end {
+            then(end)
         } else {
             waiter = then
         }
