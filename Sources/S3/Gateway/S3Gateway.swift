@@ -193,6 +193,7 @@ package final class S3Gateway: RequestHandler {
     private func admit(_ operation: Operation, _ context: CallContext, everyone: Identity = .nobody)
         throws
     {
+        try context.presignedURL?.requireCover(of: operation, context.call)
         try context.identity.authorize(operation, context.call, everyone: everyone)
         try Operation.checkFeatures(of: context.call)
     }

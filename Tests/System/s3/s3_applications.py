@@ -5,6 +5,7 @@
     settings   those that change nothing are stored, and read back
     tags       on objects and buckets, in uploads, copies and forms, and who may change them
     version2   Signature Version 2 in a header, by botocore
+    presigned  the holder of a URL of either version cannot make it do more
     origins    CORS without rules, and -allowedOrigins
     details    messages, elements and headers that clients read; MinIO's paths
     slashes    -dropLeadingSlashes
@@ -18,8 +19,10 @@
 boto3 is installed under .build-s3-clients. The binary is WEED_BINARY. The servers use free ports on loopback.
 """
 
+import base64
 import contextlib
 import gzip
+import hashlib
 import http.client
 import json
 import re
@@ -183,6 +186,40 @@ def version2(lab, random):
     check(client.get_object(Bucket="pics", Key="parts")["Body"].read() == data, "the object has changed")
     check(len(client.list_objects(Bucket="pics")["Contents"]) == 2 and len(client.list_buckets()["Buckets"]) == 1, "a listing is wrong")
     refused("InvalidAccessKeyId", boto(s3, "stranger", signature_version="s3").get_object, **place)
+
+
+def presigned(lab, _):
+    from botocore.auth import HmacV1QueryAuth, S3SigV4QueryAuth
+    from botocore.awsrequest import AWSRequest
+    from botocore.credentials import Credentials
+    s3, key = lab.begin(), Credentials("admin", "admin-secret")
+    start = f"http://{LOOPBACK}:{s3.port}"
+    old, new = HmacV1QueryAuth(key, 600), S3SigV4QueryAuth(key, "s3", "us-east-1", 600)
+
+    def url(signer, method, target, headers=None):
+        signer.add_auth(request := AWSRequest(method, start + target, headers))
+        return request.url.removeprefix(start)
+    s3.put("pics/mine/a"), s3.put("pics/theirs")
+    for target in "/", "/pics?prefix=mine", "/pics?versions&prefix=mine", "/pics?uploads&prefix=mine":
+        check(b"s3v4" in gives("AccessDenied", s3.fetch("GET", url(old, "GET", target))).body, "the refusal has no advice")
+        gives(200, s3.fetch("GET", url(new, "GET", target)))
+    mine, theirs = (f"<Delete><Object><Key>{name}</Key></Object></Delete>".encode() for name in ("mine/a", "theirs"))
+    digest, other = ({"Content-MD5": base64.b64encode(hashlib.md5(body).digest()).decode()} for body in (mine, theirs))
+    for signer in old, new:
+        gives("AccessDenied", s3.fetch("POST", url(signer, "POST", "/pics?delete"), theirs))
+        gives("AccessDenied", s3.fetch("PUT", url(signer, "PUT", "/pics?policy"), policy()))
+        check(s3.fetch("POST", url(signer, "POST", "/pics?delete"), theirs, other).status == 403, "an unsigned digest counts")
+        gives("BadDigest", s3.fetch("POST", bound := url(signer, "POST", "/pics?delete", digest), theirs, digest))
+        gives(200, s3.fetch("POST", bound, mine, digest))
+        check(s3.fetch("PUT", url(signer, "PUT", "/pics/a") + "&Content-Encoding=gzip").status == 403, "a parameter can be added")
+    check(s3.names("pics") == ["theirs"], "the wrong objects are deleted")
+    gives(200, s3.fetch("PUT", url(new, "PUT", "/pics/a?Content-Type=image%2Fpng"), b"a", {"Content-Type": "text/html"}))
+    check(s3.expect(200, "HEAD", "pics/a").headers["content-type"] == "image/png", "a header replaces the signed type")
+    # This URL has boto3's defaults.
+    download = boto(s3).generate_presigned_url("get_object", {"Bucket": "pics", "Key": "a", "ResponseCacheControl": "private",
+                                                              "ResponseContentDisposition": "attachment; filename=a&b"}).removeprefix(start)
+    check(gives(200, s3.fetch("GET", download + "&utm_source=mail")).headers["content-disposition"] == "attachment; filename=a&b", "the name has changed")
+    gives("SignatureDoesNotMatch", s3.fetch("GET", download.replace("&response-content-disposition=", "%26response-content-disposition%3D")))
 
 
 def origins(lab, _):
@@ -463,4 +500,4 @@ def late(lab, _):
 
 if __name__ == "__main__":
     python_tools.enter("s3-clients", "boto3==1.43.11")
-    run_scenarios("s3-applications", __doc__, [acls, settings, tags, version2, origins, details, slashes, unknown, creators, nginx, caddy, website, long, late], GatewayCluster)
+    run_scenarios("s3-applications", __doc__, [acls, settings, tags, version2, presigned, origins, details, slashes, unknown, creators, nginx, caddy, website, long, late], GatewayCluster)

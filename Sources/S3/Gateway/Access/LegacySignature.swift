@@ -59,6 +59,18 @@ struct LegacySignature {
         return seconds.first { $0 >= 0 }
     }
 
+    /// Returns whether a value has the text of a further signed parameter.
+    ///
+    /// Values are signed without their encoding, so a URL's holder could otherwise get rid of a
+    /// parameter by appending it to the one before.
+    private static func hidesParameter(_ value: String) -> Bool {
+        value.utf8.split(separator: UInt8(ascii: "&"), omittingEmptySubsequences: false).dropFirst()
+            .contains { piece in
+                let name = piece.prefix { $0 != UInt8(ascii: "=") }
+                return signedParameters.contains(String(decoding: name, as: UTF8.self))
+            }
+    }
+
     /// Returns who has signed the request.
     func signer(of call: S3Call, _ keys: KeyRing) throws -> Identity {
         let headers = call.headers.items.filter { $0.name.hasPrefix("x-amz-") }.sorted(by: <)
@@ -69,10 +81,12 @@ struct LegacySignature {
         else {
             throw S3Error.wrongSignature(of: call)
         }
-        let query = call.query.items.filter { Self.signedParameters.contains($0.name) }.sorted {
-            $0.name < $1.name
+        let parameters = call.query.items.filter { Self.signedParameters.contains($0.name) }
+        guard !parameters.contains(where: { Self.hidesParameter($0.value) }) else {
+            throw S3Error.wrongSignature(of: call, "the value of a parameter contains another one")
         }
-        .map { $1.isEmpty ? $0 : "\($0)=\($1)" }.joined(separator: "&")
+        let query = parameters.sorted { $0.name < $1.name }
+            .map { $1.isEmpty ? $0 : "\($0)=\($1)" }.joined(separator: "&")
         let bucket = call.bucket.map { "/\($0)" } ?? ""
         // The signed path always begins with the bucket, after which clients differ about a final slash.
         let paths =

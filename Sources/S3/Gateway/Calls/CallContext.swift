@@ -40,6 +40,8 @@ final class CallContext {
     private let stream: BodyStream
     /// Who has signed the request, in whichever way.
     private(set) var signer: Identity?
+    /// What the signature covers, if it is in the URL.
+    private(set) var presignedURL: PresignedURL?
     /// Whether the request claims no signature, not even a wrong one.
     private(set) var isAnonymous = false
     /// Decides the CORS headers of a request from a web page.
@@ -77,8 +79,10 @@ final class CallContext {
         signature = try Signature(call, keys, now: now)
         if let signature {
             try accept(signature.identity, isPresigned: signature.isPresigned, now: now)
+            if signature.isPresigned { presignedURL = PresignedURL(verified: call) }
         } else if let legacy = try LegacySignature(call, now: now) {
             try accept(legacy.signer(of: call, keys), isPresigned: legacy.isPresigned, now: now)
+            if legacy.isPresigned { presignedURL = .legacy }
         } else {
             // With an empty header, a page would pass the preflight of a signed request.
             guard call["authorization"] == nil || call["origin"] == nil else {

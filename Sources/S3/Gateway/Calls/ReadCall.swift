@@ -36,7 +36,7 @@ struct ReadCall {
     /// Serves GetObject and HeadObject, with a thumbnail if the query has image parameters.
     func get() async throws -> S3Response {
         guard var resize, let images = context.shared.images else { return try await getAsStored() }
-        resize.mayEnlarge = context.signer != nil
+        resize.mayEnlarge = context.signer != nil && context.presignedURL?.coversQuery != false
         let record = try await object.head()
         let claimant = context.memory.claimant
         let caller = ImageCaller(

@@ -39,6 +39,8 @@ struct Fields: Sendable {
 
     subscript(name: String) -> String? { index(of: name).map { items[$0].value } }
 
+    mutating func remove(_ name: String) { items.removeAll { $0.name == name } }
+
     /// Adds a value, after a comma if the name has one already.
     mutating func add(_ name: String, _ value: String) {
         if let index = index(of: name) {

@@ -18,7 +18,7 @@ final class S3Call {
     /// As at AWS, a redirect is only returned, since it acts on nothing but a website.
     private static let storedHeaders = contentHeaders + ["x-amz-website-redirect-location"]
     /// The headers that SDKs move into the query of a presigned upload.
-    private static let hoistedHeaders = contentHeaders.filter { $0 != "expires" } + ["content-md5"]
+    static let hoistedHeaders = contentHeaders.filter { $0 != "expires" } + ["content-md5"]
 
     let http: HTTPRequest
     let query: Query
@@ -42,11 +42,19 @@ final class S3Call {
         query = http.query
         sentHeaders = try Fields(of: http)
         var headers = sentHeaders
+        let isUpload = http.method == .put || http.method == .post
+        if isUpload, query["X-Amz-Algorithm"] != nil {
+            // The query is signed, so a header that may not be must not take the place of its value.
+            for name in query.items.lazy.map({ $0.name.lowercased() })
+            where Self.hoistedHeaders.contains(name) {
+                headers.remove(name)
+            }
+        }
         for (sent, value) in query.items.prefix(Fields.limit) {
             // AWS's SDK for JavaScript puts the checksum of an empty body into the URLs that it signs.
             guard case let name = sent.lowercased(), headers[name] == nil,
                 name.hasPrefix("x-amz-")
-                    || (http.method == .put && Self.hoistedHeaders.contains(name)),
+                    || (isUpload && Self.hoistedHeaders.contains(name)),
                 (name, value) != ("x-amz-checksum-crc32", "AAAAAA==")
             else { continue }
             headers.add(name, value)
