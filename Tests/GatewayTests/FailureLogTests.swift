@@ -1,3 +1,5 @@
+import BucketMessages
+import Bytes
 import Locks
 import Log
 import Testing
@@ -5,6 +7,24 @@ import Testing
 @testable import Gateway
 
 @Suite struct FailureLogTests {
+    private struct Unexpected: Error, CustomStringConvertible { let description: String }
+
+    @Test(
+        arguments: [nil, .full, .failed, .unavailable, .unknown, .standby, .oldServer]
+            as [BucketError.Kind?])
+    func onlyTheLogNamesServersAndPaths(kind: BucketError.Kind?) throws {
+        let text = "192.0.2.1:8080: /mnt/disk1"
+        let cause: any Error = kind.map { BucketError($0, text) } ?? Unexpected(description: text)
+        let error = S3Error(cause)
+        let document = String(buffer: XMLWriter.document("Error") { error.write(to: &$0) })
+        #expect(!document.contains("192.0.2.1") && !document.contains("/mnt"))
+        #expect(document.contains("the gateway's log"))
+        let lines = Mutex<[String]>([])
+        let log = FailureLog(Logger { line in lines.withLock { $0.append(line) } })
+        log.note(error, of: try S3Call.parsing("PUT /pics/a").http, by: nil)
+        #expect(lines.withLock { $0 }.first?.contains(text) == true)
+    }
+
     @Test func strangersAndRepeatsCannotHideASignedRefusal() throws {
         let request = try S3Call.parsing("PUT /pics/a?secret").http
         let lines = Mutex<[String]>([])

@@ -31,9 +31,12 @@ final class FailureLog: Sendable {
     /// A failure that `isLate` has come after the status 200, so its client may never learn the reason.
     func note(_ error: S3Error, of request: HTTPRequest, by signer: Identity?, isLate: Bool = false)
     {
-        guard error.status >= 500 || error.code == .signatureDoesNotMatch || isLate else { return }
+        let isUntold = isLate || error.detail != nil
+        guard error.status >= 500 || error.code == .signatureDoesNotMatch || isUntold else {
+            return
+        }
         let kind = Kind(code: error.code, isSigned: signer != nil)
-        let message = Self.shortened(error.message)
+        let message = Self.shortened(error.detail ?? error.message)
         let isFirst = minute.withLock { minute in
             if .now > minute.start + .seconds(60) { minute = Minute() }
             guard minute.messages[kind, default: []].count < Self.limit else { return false }

@@ -8,6 +8,8 @@ struct S3Error: Error, Equatable {
     var status: Int
     /// The reason in the gateway's own words.
     let message: String
+    /// What only the log gets, because it can name the cluster's servers and paths.
+    var detail: String?
     /// The text of the response's `Message`, where programs expect another than ``message``.
     var standardMessage: String?
     /// The object's size, by which AWS's C library recognizes an empty object.
@@ -34,9 +36,6 @@ struct S3Error: Error, Equatable {
         if standardMessage != nil { xml.add("Hint", message) }
         xml.add("ActualObjectSize", objectSize)
     }
-
-    /// Whether the cluster is at fault, and not the request.
-    var isOutage: Bool { status >= 500 && code != .notImplemented }
 
     static func notImplemented(_ feature: String) -> S3Error {
         S3Error(.notImplemented, "this gateway does not support \(feature)")
@@ -72,7 +71,12 @@ struct S3Error: Error, Equatable {
             return
         }
         guard let error = error as? BucketError else {
-            self = error as? S3Error ?? S3Error(.internalError, "\(error)")
+            if let error = error as? S3Error {
+                self = error
+            } else {
+                self.init(.internalError, "the request has failed: \(Self.referral)")
+                detail = "\(error)"
+            }
             return
         }
         let code: S3ErrorCode =
@@ -95,8 +99,25 @@ struct S3Error: Error, Equatable {
             case .smallPart: .entityTooSmall
             }
         assert(error.isTemporary == (code == .serviceUnavailable), "clients retry what may succeed")
-        self.init(
-            code,
-            error.description + (error.kind == .unknown ? "; it may have taken effect" : ""))
+        let summary = Self.summary(of: error.kind)
+        self.init(code, summary.map { "\($0): \(Self.referral)" } ?? error.description)
+        if summary != nil { detail = error.description }
+    }
+
+    private static let referral = "the gateway's log has the reason; see also `weed status`"
+
+    /// Returns what a client learns of a failure whose own text can name servers or paths.
+    private static func summary(of kind: BucketError.Kind) -> String? {
+        switch kind {
+        case .unavailable, .conflict, .sealed: "the bucket is unavailable at the moment"
+        case .unknown: "the request was interrupted, and may have taken effect"
+        case .failed: "the storage has failed to serve the request"
+        case .full: "the disks have no room for this change"
+        case .standby: "this site takes no changes, because it is a mirror's standby or is fenced"
+        case .oldServer: "the cluster's upgrade is unfinished, or held back by -holdUpgrade"
+        case .overQuota, .noBucket, .bucketNotEmpty, .nameTaken, .tooManyBuckets, .noObject,
+            .tooSlow, .tooLarge, .noUpload, .invalidPart, .smallPart:
+            nil
+        }
     }
 }

@@ -144,10 +144,6 @@ package final class S3Gateway: RequestHandler {
         }
         shared.failures.note(
             error, of: request, by: context?.signer, isLate: context?.early?.hasBegun == true)
-        // The text names the cluster's servers, which an anonymous caller must not learn.
-        if error.isOutage, context?.signer == nil {
-            error = S3Error(error.code, "the gateway's log has the reason")
-        }
         return .failure(error, of: context?.call, id: id)
     }
 

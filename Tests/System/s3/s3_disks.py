@@ -158,7 +158,8 @@ def refusals(lab, _):
     node = lab.machine(lab.directories(2, "plain"), "-master.defaultReplication=001", name="two")
     node.words.remove("-eachDisk")
     lab.boot(node), lab.says("-eachDisk", code=1)
-    check(b"-eachDisk" in node.s3.send("PUT", "photos").body, "the refusal of a bucket does not name the flag")
+    check(b"the gateway's log" in node.s3.send("PUT", "photos").body, "the refusal of a bucket does not point to the log")
+    lab.wait("the flag in the log", lambda: any("path=/photos" in line and "-eachDisk" in line for line in node.log().splitlines()))
 
 
 def processes(lab, random):
