@@ -30,11 +30,14 @@ function createFolder({ bucket, path }) {
   });
 }
 
+/** Returns the folders of a chosen file. Its path does not end in its name, since Chromium turns each `\` there into `/`. */
+const folderOf = file => file.webkitRelativePath.slice(0, -file.name.length);
+
 function actions(here) {
   const picker = (id, properties) => h("input", {
     id, type: "file", hidden: true, ...properties,
     onchange({ target }) {
-      uploadFiles(here, Array.from(target.files, file => ({ name: file.webkitRelativePath || file.name, file })));
+      uploadFiles(here, Array.from(target.files, file => ({ name: folderOf(file) + file.name, file })));
       target.value = "";
     },
   });
