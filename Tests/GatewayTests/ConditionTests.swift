@@ -1,4 +1,5 @@
 import BucketMessages
+import S3Client
 import Testing
 
 @testable import Gateway
@@ -65,10 +66,12 @@ import Testing
             #expect(try conditions.isModified(record) == (status == 200))
         }
         let prefix = "x-amz-copy-source-"
-        let source = Conditions(
-            try .parsing("PUT /pics/b", headers.map { prefix + $0 }), prefix: prefix)
-        #expect(
-            refusal { try source.require(record) } == (status == 200 ? nil : .preconditionFailed))
+        let copy = try S3Call.parsing("PUT /pics/b", headers.map { prefix + $0 })
+        // A get may ignore an invalid date, whereas a copy would then change what it must not.
+        let expected: S3ErrorCode? =
+            headers == ["If-Modified-Since: yesterday"]
+            ? .invalidArgument : status == 200 ? nil : .preconditionFailed
+        #expect(refusal { try Conditions(ofSource: copy).require(record) } == expected)
     }
 
     @Test(
@@ -78,10 +81,34 @@ import Testing
             ("If-Match: *", nil, .noSuchKey), ("If-Match: ", nil, nil),
             (#"If-Match: W/"ab""#, .preconditionFailed, .noSuchKey),
             ("If-Modified-Since: \(then)", nil, nil),
+            ("If-Unmodified-Since: yesterday", .invalidArgument, .invalidArgument),
+            ("x-amz-if-match-size: 0", nil, nil),
+            ("x-amz-if-match-size: 1", .preconditionFailed, nil),
+            ("x-amz-if-match-size: -1", .invalidArgument, .invalidArgument),
+            ("x-amz-if-match-last-modified-time: \(then)", nil, nil),
+            ("x-amz-if-match-last-modified-time: \(before)", .preconditionFailed, nil),
         ] as [(String, S3ErrorCode?, S3ErrorCode?)])
-    func aPut(header: String, overObject: S3ErrorCode?, overNothing: S3ErrorCode?) throws {
-        let conditions = Conditions(ofChange: try .parsing("PUT /pics/a", [header]))
-        #expect(refusal { try conditions.require(record) } == overObject)
-        #expect(refusal { try conditions.require(nil) } == overNothing)
+    func aChange(header: String, overObject: S3ErrorCode?, overNothing: S3ErrorCode?) throws {
+        let call = try S3Call.parsing("DELETE /pics/a", [header])
+        #expect(refusal { try Conditions(ofChange: call).require(record) } == overObject)
+        #expect(refusal { try Conditions(ofChange: call).require(nil) } == overNothing)
+    }
+
+    @Test(
+        arguments: [
+            ("", nil), (#"<VersionId>null</VersionId><ETag>"ab"</ETag><Size>0</Size>"#, nil),
+            ("<ETag>ab</ETag><Size>1</Size>", .preconditionFailed),
+            ("<ETag>cd</ETag><Size>0</Size>", .preconditionFailed),
+            ("<LastModifiedTime>\(then)</LastModifiedTime>", nil),
+            ("<LastModifiedTime>2013-05-24T00:00:00.000Z</LastModifiedTime>", nil),
+            ("<ETag>ab</ETag><LastModifiedTime>\(before)</LastModifiedTime>", .preconditionFailed),
+            ("<LastModifiedTime>today</LastModifiedTime>", .invalidArgument),
+            ("<Size/>", .invalidArgument), ("<Size>0</Size><Size>1</Size>", .malformedXML),
+            ("<Colour>red</Colour>", .notImplemented),
+        ] as [(String, S3ErrorCode?)])
+    func anEntryOfABatchDelete(elements: String, expected: S3ErrorCode?) throws {
+        let entry = try XMLTree(
+            Array("<Object><Key>a</Key>\(elements)</Object>".utf8), root: "Object")
+        #expect(refusal { try Conditions(ofEntry: entry).require(record) } == expected)
     }
 }

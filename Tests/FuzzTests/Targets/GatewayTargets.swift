@@ -3,6 +3,7 @@ import Digests
 import Dispatch
 import HTTPServer
 import Model
+import S3Client
 
 @testable import Gateway
 
@@ -54,6 +55,8 @@ enum GatewayTargets {
             of: TransferMemory(limit: 1000), for: Claimant(address: nil))
         _ = try? CheckedBody(Pieces([], step: 1), of: call, nil, limit: 100, in: memory)
         _ = Conditions(call)
+        _ = try? Conditions(ofChange: call)
+        _ = try? Conditions(ofSource: call)
         let range = try? call["range"].flatMap(RangeRequest.init)?.resolve(in: 100)
         precondition((range?.upperBound ?? 0) <= 100, "a range beyond the object")
     }
@@ -106,6 +109,9 @@ enum GatewayTargets {
             precondition(
                 (try? setting.checked(Array(stored.utf8), for: bucket)) == stored,
                 "a stored setting changes")
+        }
+        for entry in (try? XMLTree(input.all, root: "Delete"))?.children ?? [] {
+            _ = try? Conditions(ofEntry: entry)
         }
         let policy = Base64.encode(input.all)
         var form = Fields()

@@ -10,6 +10,7 @@
     details    messages, elements and headers that clients read; MinIO's paths
     slashes    -dropLeadingSlashes
     unknown    each operation of botocore's model is served as itself, or refused
+    conditions deletes compare the ETag, size and time of a listing's entries
     creators   a key with Create adds objects, and changes none
     nginx      the manual's settings pass metadata, signed headers and the reasons for refusals
     caddy      the same
@@ -348,6 +349,28 @@ def unknown(lab, _):
     s3.get("pics", query={"prefix": "", "delimiter": "", "marker": ""})
 
 
+def conditions(lab, _):
+    s3 = lab.begin()
+    client = boto(s3)
+    for name in "abcdef":
+        s3.put(f"pics/{name}", b"old")
+    entries = {item["Key"]: {field: item[field] for field in ("Key", "VersionId", "ETag", "Size")} | {"LastModifiedTime": item["LastModified"]}
+               for item in client.list_object_versions(Bucket="pics")["Versions"]}
+    time.sleep(1)
+    s3.put("pics/b", b"new"), s3.put("pics/c", b"old"), s3.put("pics/d", b"longer")
+    entries["d"] = {"Key": "d", "Size": 3}
+    s3.expect("InvalidArgument", "POST", "pics", b"<Delete><Object><Key>a</Key></Object><Object><Key>b</Key><Size>x</Size></Object></Delete>", {"delete": ""})
+    result = client.delete_objects(Bucket="pics", Delete={"Objects": [entries[name] for name in "abcd"]})
+    check([(error["Key"], error["Code"]) for error in result.get("Errors", [])] == [(name, "PreconditionFailed") for name in "bcd"], f"the result is {result}")
+    for name, field, value in ("d", "IfMatchSize", 3), ("c", "IfMatchLastModifiedTime", entries["c"]["LastModifiedTime"]):
+        refused("PreconditionFailed", client.delete_object, Bucket="pics", Key=name, **{field: value})
+    for _ in range(2):
+        client.delete_object(Bucket="pics", Key="e", IfMatchSize=3, IfMatchLastModifiedTime=entries["e"]["LastModifiedTime"])
+    check(s3.names("pics") == list("bcdf"), f"{s3.names('pics')} remain")
+    for path, result in ("pics/f", "PreconditionFailed"), ("pics/new", 200):
+        s3.expect(result, "POST", path, query={"uploads": ""}, headers={"if-none-match": "*"})
+
+
 def creators(lab, random):
     lab.keys(job=["Create:pics", "Read:pics", "Write:pics/locks/*"])
     s3, parts = lab.begin(), [random.randbytes(5 * MIB), random.randbytes(10)]
@@ -500,4 +523,4 @@ def late(lab, _):
 
 if __name__ == "__main__":
     python_tools.enter("s3-clients", "boto3==1.43.11")
-    run_scenarios("s3-applications", __doc__, [acls, settings, tags, version2, presigned, origins, details, slashes, unknown, creators, nginx, caddy, website, long, late], GatewayCluster)
+    run_scenarios("s3-applications", __doc__, [acls, settings, tags, version2, presigned, origins, details, slashes, unknown, conditions, creators, nginx, caddy, website, long, late], GatewayCluster)

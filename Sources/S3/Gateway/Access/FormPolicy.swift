@@ -19,7 +19,7 @@ struct FormPolicy {
             let policy = Base64.decode(form["policy"] ?? "").flatMap({
                 JSONTree(parsing: Self.unescapingDollars($0))
             })?.fields,
-            let expiry = policy["expiration"]?.text.flatMap(Self.second),
+            let expiry = policy["expiration"]?.text.flatMap(Timestamp.second(iso8601:)),
             let conditions = policy["conditions"]?.items
         else {
             throw Self.invalid(
@@ -118,12 +118,6 @@ struct FormPolicy {
             isEscaped = !isEscaped && byte == UInt8(ascii: "\\")
             text.append(byte)
         }
-    }
-
-    /// Returns the Unix second of a time such as `2026-01-02T15:04:05.000Z`.
-    private static func second(_ time: String) -> Int64? {
-        guard time.hasSuffix("Z") else { return nil }
-        return SignatureClaim.second(time.prefix(19).filter { $0 != "-" && $0 != ":" } + "Z")
     }
 
     private static func invalid(_ reason: String) -> S3Error {

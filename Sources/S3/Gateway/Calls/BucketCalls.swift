@@ -97,15 +97,11 @@ struct BucketCalls {
     }
 
     /// Checks and authorizes one object of a batch delete.
-    private func item(for object: XMLTree) throws -> BatchDelete.Item {
+    private func item(for object: XMLTree, if conditions: Conditions) throws -> BatchDelete.Item {
         let name = try context.call.objectKey(object.all("Key")[0].bytes)
         try S3Call.check(name: name)
         try S3Call.check(version: object["VersionId"].flatMap { $0.isEmpty ? nil : $0 })
         try context.identity.require(.write, bucket.name, name)
-        guard object["Size"] == nil, object["LastModifiedTime"] == nil else {
-            throw S3Error.notImplemented("conditions on size and time")
-        }
-        let conditions = Conditions(match: object["ETag"])
         return BatchDelete.Item(name) { try conditions.require($0) }
     }
 
@@ -122,7 +118,12 @@ struct BucketCalls {
                 .malformedXML,
                 "the document must have 1 to \(Self.deleteLimit) objects, each with a Key")
         }
-        let items = objects.map { object in Result { try item(for: object) } }
+        // SDKs raise nothing for the error of one object, so what cannot be read fails the request.
+        try document.allow(once: ["Quiet"], repeated: ["Object"])
+        let conditions = try objects.map(Conditions.init(ofEntry:))
+        let items = zip(objects, conditions).map { object, conditions in
+            Result { try item(for: object, if: conditions) }
+        }
         let results = await BatchDelete(in: bucket).run(items).map { $0.mapError(S3Error.init) }
         log(zip(objects, results))
         // Clients repeat a failed request, but not the failed names of a successful one.

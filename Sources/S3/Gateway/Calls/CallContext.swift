@@ -193,9 +193,10 @@ final class CallContext {
     /// Opens the source of a copy, or returns `nil` if the call is none.
     func copySource(allowsRange: Bool = false) async throws -> CopySource? {
         guard let source = try call.copySource() else { return nil }
+        let conditions = try Conditions(ofSource: call)
         keepAlive()
         let reader = try await BucketObject(source.name, in: bucket(source.bucket)).get { record in
-            try sourceConditions.require(record)
+            try conditions.require(record)
             var range = 0..<record.size
             if let text = call["x-amz-copy-source-range"] {
                 guard allowsRange, let asked = RangeRequest(text), let first = asked.first,
@@ -222,6 +223,4 @@ final class CallContext {
         }
         return CopySource(reader, until: exchange.inputEnd)
     }
-
-    var sourceConditions: Conditions { Conditions(call, prefix: "x-amz-copy-source-") }
 }

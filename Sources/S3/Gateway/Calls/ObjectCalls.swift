@@ -19,7 +19,7 @@ struct ObjectCalls {
             throw S3Error.notImplemented("Content-Range in a put")
         }
         let isCopy = call["x-amz-copy-source"] != nil
-        let conditions = Conditions(ofChange: call)
+        let conditions = try Conditions(ofChange: call)
         let record =
             isCopy
             ? try await copy(if: conditions)
@@ -65,10 +65,11 @@ struct ObjectCalls {
         guard metadata != nil || tags != nil || call["x-amz-storage-class"] != nil else {
             throw S3Error(.invalidRequest, "a copy onto itself must replace the object's metadata")
         }
+        let sourceConditions = try Conditions(ofSource: call)
         return try await object.setHeaders {
             $0.headers.filter(\.isChecksum) + headers($0)
         } if: {
-            try context.sourceConditions.require($0)
+            try sourceConditions.require($0)
             try conditions.require($0)
         }
     }

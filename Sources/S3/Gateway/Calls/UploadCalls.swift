@@ -33,6 +33,10 @@ struct UploadCalls {
             try UploadChecksum(
                 algorithm: call[UploadChecksum.algorithmHeader],
                 type: call[UploadChecksum.typeHeader])?.headers ?? []
+        // MinIO's Go library states the conditions of an upload in parts only here.
+        if case let conditions = try Conditions(ofChange: call), !conditions.isEmpty {
+            try conditions.require(await object.find())
+        }
         let upload = try await MultipartUpload.begin(
             object, headers: call.objectHeaders() + checksum)
         var response = response("InitiateMultipartUploadResult") { $0.add("UploadId", upload.id) }

@@ -42,7 +42,7 @@ enum Operation: CaseIterable {
         ("x-amz-mfa", []), ("x-amz-meta-snowball-auto-extract", []),
         ("x-amz-storage-class", ["STANDARD", "REDUCED_REDUNDANCY"]),
         ("x-amz-write-offset-bytes", []),
-        ("x-amz-if-match-", []), ("x-amz-security-token", []),
+        ("x-amz-if-match-initiated-time", []), ("x-amz-security-token", []),
     ]
 
     /// Whether the call creates something for which its headers can name an ACL.

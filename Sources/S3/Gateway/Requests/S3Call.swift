@@ -172,6 +172,9 @@ final class S3Call {
 
     subscript(header: String) -> String? { headers[header] }
 
+    /// Returns a header, unless it is empty, which is how some clients leave one out.
+    func stated(_ header: String) -> String? { headers[header].flatMap { $0.isEmpty ? nil : $0 } }
+
     /// Returns a parameter that is an object key, or the beginning of one.
     func key(_ parameter: String) -> [UInt8] { normalized(Array((query[parameter] ?? "").utf8)) }
 
