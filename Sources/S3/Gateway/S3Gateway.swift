@@ -191,7 +191,7 @@ package final class S3Gateway: RequestHandler {
     {
         try context.presignedURL?.requireCover(of: operation, context.call)
         try context.identity.authorize(operation, context.call, everyone: everyone)
-        try Operation.checkFeatures(of: context.call)
+        try Features.check(operation, context.call)
     }
 
     /// Passes an authorized call to its handler, which is created only when it is needed.

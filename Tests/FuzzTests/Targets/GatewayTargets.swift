@@ -48,7 +48,10 @@ enum GatewayTargets {
                 (try? keys.anonymous(at: now).authorize(operation, call)) == nil,
                 "access without a key")
         }
-        try? Operation.checkFeatures(of: call)
+        for operation in Operation.allCases {
+            try? Features.check(operation, call)
+            try? PresignedURL(verified: call).requireCover(of: operation, call)
+        }
         _ = try? call.copySource()
         _ = try? call.objectHeaders()
         let memory = TransferMemory.Share(

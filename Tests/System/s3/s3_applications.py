@@ -347,6 +347,15 @@ def unknown(lab, _):
     for method, path, query in ("GET", "pics", {"future": ""}), ("GET", "pics", {"events": "s3:ObjectCreated:*"}), ("DELETE", "pics", {"versioning": ""}):
         s3.expect("NotImplemented", method, path, query=query)
     s3.get("pics", query={"prefix": "", "delimiter": "", "marker": ""})
+    s3.put("pics/d/a")
+    s3.expect("NotImplemented", "DELETE", "pics/d/", headers={"x-minio-force-delete": "true"}), s3.expect("InvalidArgument", "DELETE", "pics/d/a", query={"partNumber": 1})
+    for query in ({"list-type": 3}, {"start-after": "e"}, {"continuation-token": "ZQ"}, {"list-type": 2, "marker": "e"}, {"list-type": 2, "fetch-owner": "yes"},
+                  {"versions": "", "key-marker": "a", "version-id-marker": "1"}, {"uploads": "", "key-marker": "a", "upload-id-marker": "1"}):
+        s3.expect("InvalidArgument", "GET", "pics", query=query)
+    s3.expect("NotImplemented", "GET", "", query={"bucket-region": "eu-west-1"})
+    check(s3.expect(200, "GET", "", query={"bucket-region": "us-east-1"}).all("Buckets", "Bucket", "BucketRegion") == ["us-east-1"], "the region is missing")
+    form = signed_form([["starts-with", "$key", ""], ["starts-with", "$x-minio-fanout-list", ""]])
+    gives("NotImplemented", post_form(s3, form | {"x-minio-fanout-list": "{}"}))
 
 
 def conditions(lab, _):

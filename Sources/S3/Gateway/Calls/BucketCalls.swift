@@ -10,6 +10,8 @@ struct BucketCalls {
     private static let deleteLimit = Removal.batchLimit
     /// The number of buckets that one call asks at a time.
     private static let window = 64
+    /// The region that every bucket reports.
+    private static let region = "us-east-1"
 
     let context: CallContext
     let bucket: BucketHandle
@@ -17,6 +19,11 @@ struct BucketCalls {
     /// Serves ListBuckets, with the buckets that the caller may see.
     static func listAll(_ context: CallContext) async throws -> S3Response {
         let query = context.call.query
+        let wantedRegion = context.call.parameter("bucket-region")
+        // Buckets are created for any region and do not remember it, so no selection would be right.
+        guard wantedRegion == nil || wantedRegion == region else {
+            throw S3Error.notImplemented("a bucket-region other than \(region): leave it out")
+        }
         let all = try await BucketLife.all(context.cluster).filter {
             context.identity.sees($0) && $0.description.hasPrefix(query["prefix"] ?? "")
                 && $0.description > query["continuation-token"] ?? ""
@@ -33,6 +40,7 @@ struct BucketCalls {
                     xml.group("Bucket") {
                         $0.add("Name", name)
                         $0.add("CreationDate", time: (try? time.get()) ?? 0)
+                        $0.add("BucketRegion", wantedRegion)
                     }
                 }
             }
@@ -74,7 +82,7 @@ struct BucketCalls {
 
     func head() async throws -> S3Response {
         _ = try await BucketLife(bucket).creationTime()
-        return S3Response(headers: [ObjectHeader("x-amz-bucket-region", "us-east-1")])
+        return S3Response(headers: [ObjectHeader("x-amz-bucket-region", Self.region)])
     }
 
     func delete() async throws -> S3Response {

@@ -66,12 +66,20 @@ struct ListingCalls {
         guard encoding.isEmpty || encoding == "url" else {
             throw S3Error(.invalidArgument, "encoding-type must be url")
         }
+        guard try !call.flag("annotations") else {
+            throw S3Error.notImplemented("annotations in a listing")
+        }
         var query = ListQuery()
         query.listsUploads = ofUploads
         query.prefix = call.key("prefix")
         query.delimiter = Array((call.query["delimiter"] ?? "").utf8)
         query.after = marker
-        query.afterUpload = call.query["upload-id-marker"].flatMap { UploadID($0) }
+        if let text = call.parameter("upload-id-marker"), !marker.isEmpty {
+            guard let id = UploadID(text) else {
+                throw S3Error(.invalidArgument, "upload-id-marker must be the id of an upload")
+            }
+            query.afterUpload = id
+        }
         query.limit = min(
             query.limit, try call.number(ofUploads ? "max-uploads" : "max-keys") ?? .max)
         // The limit only bounds the request. It is generous, since clients append to a name to skip past it.
@@ -94,7 +102,16 @@ struct ListingCalls {
 
     /// Serves ListObjects, or ListObjectsV2.
     func objects() async throws -> S3Response {
-        if call.query["list-type"] == "2" { return try await objectsByToken() }
+        let version = call.parameter("list-type") ?? "1"
+        guard version == "1" || version == "2" else {
+            throw S3Error(.invalidArgument, "list-type must be 2, or be left out")
+        }
+        // A client whose position was ignored would get the first page again and again.
+        for name in version == "2" ? ["marker"] : ["continuation-token", "start-after"]
+        where call.parameter(name) != nil {
+            throw S3Error(.invalidArgument, "a listing of version \(version) does not take \(name)")
+        }
+        if version == "2" { return try await objectsByToken() }
         let page = try await page(after: call.key("marker"))
         return page.response("ListBucketResult", entry: "Contents", encodesPrefix: false) { xml in
             xml.add("Name", bucket.name)
@@ -114,7 +131,7 @@ struct ListingCalls {
         }
         let start = call.key("start-after")
         let page = try await page(after: marker.isEmpty ? start : marker)
-        let showsOwner = call.query["fetch-owner"] == "true"
+        let showsOwner = try call.flag("fetch-owner")
         return page.response("ListBucketResult", entry: "Contents") { xml in
             xml.add("Name", bucket.name)
             xml.add("KeyCount", page.names.count)
@@ -129,6 +146,7 @@ struct ListingCalls {
 
     /// Serves ListObjectVersions, in which each object has the one version `null`.
     func versions() async throws -> S3Response {
+        try S3Call.check(version: call.parameter("version-id-marker"))
         let page = try await page(after: call.key("key-marker"))
         return page.response("ListVersionsResult", entry: "Version") { xml in
             xml.add("Name", bucket.name)

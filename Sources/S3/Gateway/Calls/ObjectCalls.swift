@@ -12,12 +12,6 @@ struct ObjectCalls {
 
     /// Serves PutObject and CopyObject; ``BucketObject/put(_:headers:isUnconditional:if:)`` has the steps.
     func put() async throws -> S3Response {
-        guard call.query["partNumber"] == nil else {
-            throw S3Error(.invalidArgument, "a part needs its uploadId")
-        }
-        guard call["content-range"] == nil else {
-            throw S3Error.notImplemented("Content-Range in a put")
-        }
         let isCopy = call["x-amz-copy-source"] != nil
         let conditions = try Conditions(ofChange: call)
         let record =

@@ -14,7 +14,7 @@ enum Operation: CaseIterable {
     /// The parameters that make a request for an object mean another call.
     private static let objectSubresources = Set(
         AbsentFeature.ofObjects + [
-            "acl", "annotation", "attributes", "tagging", "torrent", "uploadId",
+            "acl", "annotation", "attributes", "lambdaArn", "tagging", "torrent", "uploadId",
         ])
 
     /// The parameters that make a request mean another call.
@@ -24,47 +24,23 @@ enum Operation: CaseIterable {
             "metadataInventoryTable",
             "metadataJournalTable", "metadataTable", "policyStatus", "renameObject", "restore",
             "select", "session", "uploads", "versions",
+            // These select calls of MinIO's, or calls that only some of AWS's SDKs have.
+            "default-storage-class", "minio-inventory", "part", "qos", "qos-metrics",
+            "replication-check", "replication-metrics", "replication-reset",
+            "replication-reset-cancel", "replication-reset-status",
         ])
 
     /// The parameters of listings, which clients also send without a value.
     private static let listingParameters: Set = [
         "continuation-token", "delimiter", "encoding-type", "fetch-owner", "key-marker",
         "list-type", "marker", "max-keys", "max-uploads", "prefix", "start-after",
-        "upload-id-marker", "version-id-marker", "max-buckets", "bucket-region", "id", "",
-    ]
-
-    /// The beginnings of the headers that ask for a missing feature, with the values that do not.
-    private static let refusedHeaders: [(prefix: String, harmless: [String])] = [
-        ("x-amz-server-side-encryption-bucket-key-enabled", ["false", "False"]),
-        ("x-amz-server-side-encryption", []), ("x-amz-copy-source-server-side-encryption", []),
-        ("x-amz-object-lock-legal-hold", ["OFF"]), ("x-amz-object-lock-", []),
-        ("x-amz-bucket-object-lock-enabled", ["false", "False"]),
-        ("x-amz-mfa", []), ("x-amz-meta-snowball-auto-extract", []),
-        ("x-amz-storage-class", ["STANDARD", "REDUCED_REDUNDANCY"]),
-        ("x-amz-write-offset-bytes", []),
-        ("x-amz-if-match-initiated-time", []), ("x-amz-security-token", []),
+        "upload-id-marker", "version-id-marker", "max-buckets", "bucket-region", "id", "max-parts",
+        "part-number-marker", "versionId", "",
     ]
 
     /// Whether the call creates something for which its headers can name an ACL.
     var takesACL: Bool {
         self == .putObject || self == .postObject || self == .beginUpload || self == .createBucket
-    }
-
-    /// Throws if a header or version asks for a missing feature.
-    static func checkFeatures(of call: S3Call) throws {
-        for (name, value) in call.headers.items where name.hasPrefix("x-amz-") && !value.isEmpty {
-            // Every signed request has the first two, which are thus spared the search.
-            guard name != "x-amz-date", name != "x-amz-content-sha256",
-                let refused = Self.refusedHeaders.first(where: { name.hasPrefix($0.prefix) }),
-                !refused.harmless.contains(value)
-            else { continue }
-            throw S3Error.notImplemented(refused.harmless.isEmpty ? name : "this value of \(name)")
-        }
-        _ = try BodyChecksum.Algorithm(call)
-        if let name = call[UploadChecksum.algorithmHeader], !name.isEmpty {
-            _ = try BodyChecksum.Algorithm(named: name)
-        }
-        try S3Call.check(version: call.query["versionId"].flatMap { $0.isEmpty ? nil : $0 })
     }
 
     init(_ call: S3Call) throws {
@@ -96,7 +72,7 @@ enum Operation: CaseIterable {
     private static func choosesCall(_ name: String, _ value: String, in call: S3Call) -> Bool {
         let isReading = call.http.method == .get || call.http.method == .head
         // Web pages add parameters of their own to the URLs of objects, such as `location=de` or `123`.
-        if isReading, !call.name.isEmpty {
+        if isReading, !call.name.isEmpty, call.query["uploadId"] == nil {
             return (value.isEmpty ? subresources : objectSubresources).contains(name)
         }
         return subresources.contains(name)

@@ -175,12 +175,23 @@ final class S3Call {
     /// Returns a header, unless it is empty, which is how some clients leave one out.
     func stated(_ header: String) -> String? { headers[header].flatMap { $0.isEmpty ? nil : $0 } }
 
+    /// Returns a parameter, unless it is empty.
+    func parameter(_ name: String) -> String? { query[name].flatMap { $0.isEmpty ? nil : $0 } }
+
+    /// Returns whether a parameter is `true`, in any letter case.
+    func flag(_ name: String) throws -> Bool {
+        guard let isSet = Bool(parameter(name)?.lowercased() ?? "false") else {
+            throw S3Error(.invalidArgument, "\(name) must be true or false")
+        }
+        return isSet
+    }
+
     /// Returns a parameter that is an object key, or the beginning of one.
     func key(_ parameter: String) -> [UInt8] { normalized(Array((query[parameter] ?? "").utf8)) }
 
     func number(_ parameter: String, in range: ClosedRange<Int> = 0...Int(Int32.max)) throws -> Int?
     {
-        guard let text = query[parameter], !text.isEmpty else { return nil }
+        guard let text = self.parameter(parameter) else { return nil }
         guard let number = Int(text), range.contains(number) else {
             throw S3Error(
                 .invalidArgument,
