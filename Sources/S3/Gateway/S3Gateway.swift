@@ -202,7 +202,7 @@ package final class S3Gateway: RequestHandler {
             return try await BucketCalls.listAll(context)
         }
         var buckets: BucketCalls { BucketCalls(context: context, bucket: bucket) }
-        var listings: ListingCalls { ListingCalls(call: context.call, bucket: bucket) }
+        var listings: ListingCalls { ListingCalls(context: context, bucket: bucket) }
         var objects: ObjectCalls {
             var object = BucketObject(context.call.name, in: bucket)
             object.keepsExisting = context.identity.mayOnlyCreate(bucket.name, object.name)

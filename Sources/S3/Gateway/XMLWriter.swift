@@ -96,6 +96,16 @@ struct XMLWriter {
         buffer.writeString("</\(element.name)>")
     }
 
+    /// Adds an element that is named after a stored header, unless XML cannot hold its name or text.
+    mutating func addIfPossible(_ name: String, _ value: String) {
+        guard name.utf8.allSatisfy({ $0.isUnreserved && $0 != UInt8(ascii: "~") }),
+            !value.unicodeScalars.contains(where: { $0.value == 0xfffe || $0.value == 0xffff })
+        else { return }
+        buffer.writeString("<\(name)>")
+        text(Array(value.utf8))
+        buffer.writeString("</\(name)>")
+    }
+
     /// Adds a name in a listing, percent-encoded if ``encodesNames`` says so.
     mutating func add(_ element: StaticString, name: [UInt8]) {
         guard encodesNames, !name.allSatisfy(\.isPlainInPath) else {

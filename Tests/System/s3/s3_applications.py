@@ -4,6 +4,7 @@
     acls       an ACL never publishes, and is refused only if it would hide what is public
     settings   those that change nothing are stored, and read back
     tags       on objects and buckets, in uploads, copies and forms, and who may change them
+    metadata   a listing with metadata=true has what its caller may read
     version2   Signature Version 2 in a header, by botocore
     presigned  the holder of a URL of either version cannot make it do more
     origins    CORS without rules, and -allowedOrigins
@@ -175,6 +176,27 @@ def tags(lab, random):
         lab.run(restore)
         check({key: stored(key) for key in s3.names("pics")} == expected, f"{restore} loses tags")
     check(boto(s3, "reader").get_bucket_tagging(Bucket="pics")["TagSet"] == tag_set(team="shop")["TagSet"], "the bucket's tags are lost")
+
+
+def metadata(lab, _):
+    lab.keys(lister=["List"], partial=["List", "Read:pics/open/*"], tagger=["List", "Tagging"], anonymous=["List"])
+    s3 = lab.begin()
+    stored = {"content-type": "text/x", "cache-control": "no-store", "x-amz-meta-mc-attrs": "<a> & b", "x-amz-meta-no!name": "1", "x-amz-tagging": "year=2026%20"}
+    s3.put("pics/open/a", headers=stored), s3.put("pics/secret", headers=stored), s3.put("pics/plain")
+    s3.expect(204, "PUT", "pics", policy(), {"policy": ""})
+    headers, tagged = {"content-type": "text/x", "cache-control": "no-store", "X-Amz-Meta-Mc-Attrs": "<a> & b"}, "year=2026%20"
+    nothing = None, None
+
+    def listed(key, query):
+        entries = ElementTree.fromstring(S3(s3.port, key).get("pics", query=query)).findall("{*}Version" if "versions" in query else "{*}Contents")
+        return [({field.tag.split("}")[1]: field.text for field in entry.findall("{*}UserMetadata/*")} or None, entry.findtext("{*}UserTags")) for entry in entries]
+    for key, expected in {"admin": [(headers, tagged), ({"content-type": "binary/octet-stream"}, None), (headers, tagged)],
+                          "partial": [(headers, tagged), nothing, nothing], "tagger": [(headers, tagged), nothing, (None, tagged)],
+                          "lister": [(headers, None), nothing, nothing], None: [(headers, None), nothing, nothing]}.items():
+        for query in {"list-type": 2}, {"versions": ""}, {}:
+            check((found := listed(key, query | {"metadata": "true"})) == expected, f"{key} gets {found} for {query}")
+    check(listed("admin", {"list-type": 2}) == [nothing] * 3, "a plain listing has metadata")
+    check(s3.names("pics", metadata="true", delimiter="/", max_keys=1) == ["open/", "plain", "secret"], "the pages are wrong")
 
 
 def version2(lab, random):
@@ -532,4 +554,4 @@ def late(lab, _):
 
 if __name__ == "__main__":
     python_tools.enter("s3-clients", "boto3==1.43.11")
-    run_scenarios("s3-applications", __doc__, [acls, settings, tags, version2, presigned, origins, details, slashes, unknown, conditions, creators, nginx, caddy, website, long, late], GatewayCluster)
+    run_scenarios("s3-applications", __doc__, [acls, settings, tags, metadata, version2, presigned, origins, details, slashes, unknown, conditions, creators, nginx, caddy, website, long, late], GatewayCluster)

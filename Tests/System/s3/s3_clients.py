@@ -132,6 +132,13 @@ def mc(lab, _):
         name, value = lab.here(SETTINGS["mc"]).split("=", 1)
         return lambda: lab.program_output("mc", *words, **{name: value})
     lab.round_trip(run("mirror", lab.source, "weed/photos"), run("mirror", "weed/photos", lab.back), run("rm", "--recursive", "--force", "weed/photos"))
+    lab.s3.put("photos/a", b"a", headers={"x-amz-meta-owner": "shop", "content-type": "text/x", "x-amz-tagging": "year=2026"})
+    # With two aliases, mc takes the buckets for two servers', and sends the bytes and the listed tags itself.
+    hosts = dict.fromkeys(["MC_HOST_old", "MC_HOST_new"], lab.here(SETTINGS["mc"]).split("=", 1)[1])
+    lab.program_output("mc", "mirror", "--preserve", "old/photos", "new/pics", **hosts)
+    head = lab.s3.expect(200, "HEAD", "pics/a").headers
+    check([head[name] for name in ("x-amz-meta-owner", "content-type", "x-amz-tagging-count")] == ["shop", "text/x", "1"], f"the mirror has {head}")
+    check(lab.program_output("mc", "find", "--tags=year=2026", "--metadata=X-Amz-Meta-Owner=shop", "new/pics", **hosts).split() == ["new/pics/a"], "mc finds nothing")
 
 
 def examples(lab, random):

@@ -70,6 +70,11 @@ struct Identity: Sendable {
         guard may(right, bucket, name) else { throw refusal(right, bucket) }
     }
 
+    /// Returns whether the identity may see an object's tags, which no policy allows.
+    func mayReadTags(_ bucket: BucketName, _ name: [UInt8]) -> Bool {
+        may(.tagging, bucket, name) || may(.read, bucket, name)
+    }
+
     /// Returns whether a key that has been allowed to upload an object must not replace one.
     func mayOnlyCreate(_ bucket: BucketName, _ name: [UInt8]) -> Bool {
         grants.contains { $0.right == .create } && !may(.write, bucket, name)
@@ -102,10 +107,10 @@ struct Identity: Sendable {
         case .deleteBucket where may(.deleteBucket, bucket): break
         case .putSetting where Setting(request) == .policy && may(.putPolicy, bucket): break
         case .deleteSetting where Setting(request) == .policy && may(.deletePolicy, bucket): break
-        case .getTags, .putTags, .deleteTags:
-            guard may(.tagging, bucket, request.name) else {
-                return try require(operation == .getTags ? .read : .write, bucket, request.name)
-            }
+        case .getTags:
+            guard mayReadTags(bucket, request.name) else { throw refusal(.read, bucket) }
+        case .putTags, .deleteTags:
+            if !may(.tagging, bucket, request.name) { try require(.write, bucket, request.name) }
         case .getSetting where Setting(request) == .tagging:
             guard may(.read, bucket) || (name != Self.nobody.name && knows(bucket)) else {
                 throw refusal(.read, bucket)

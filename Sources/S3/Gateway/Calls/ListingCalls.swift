@@ -6,18 +6,19 @@ import Model
 
 /// The listings of a bucket's objects, their versions, and its unfinished uploads.
 struct ListingCalls {
-    let call: S3Call
+    let context: CallContext
     let bucket: BucketHandle
+
+    private var call: S3Call { context.call }
 
     /// One page, with the elements that all listings share.
     private struct Page {
         let query: ListQuery
-        let names: [ListedName]
+        let entries: [(listed: ListedName, metadata: ListedMetadata?)]
         let isTruncated: Bool
+        /// The name after which the next page begins.
+        let last: ListedName?
         let encodesNames: Bool
-
-        /// The entry after which the next page begins.
-        var last: ListedName? { isTruncated ? names.last : nil }
 
         /// Writes the page; `head` adds a listing's own elements, and `fields` those of each entry.
         func response(
@@ -27,7 +28,7 @@ struct ListingCalls {
         ) -> S3Response {
             .document(root) { xml in
                 xml.encodesNames = encodesNames
-                xml.reserve(256 * names.count)
+                xml.reserve(256 * entries.count)
                 head(&xml)
                 // In a listing of version 1, boto3 does not decode the prefix, whereas the SDK for Java
                 // does, and asks for its next page with the result. So only the two characters that
@@ -46,15 +47,16 @@ struct ListingCalls {
                 xml.add(query.listsUploads ? "MaxUploads" : "MaxKeys", query.limit)
                 if encodesNames { xml.add("EncodingType", "url") }
                 xml.add("IsTruncated", isTruncated)
-                for listed in names {
+                for (listed, metadata) in entries {
                     guard let summary = listed.summary else { continue }
                     xml.group(entry) {
                         $0.add("Key", name: listed.name)
                         fields(&$0, summary)
                         $0.add(markup: "<StorageClass>STANDARD</StorageClass>")
+                        metadata?.write(to: &$0)
                     }
                 }
-                for listed in names where listed.summary == nil {
+                for (listed, _) in entries where listed.summary == nil {
                     xml.group("CommonPrefixes") { $0.add("Prefix", name: listed.name) }
                 }
             }
@@ -89,9 +91,18 @@ struct ListingCalls {
                 .invalidArgument,
                 "a prefix, delimiter or marker can have \(2 * S3Call.nameLimit) bytes")
         }
+        let showsMetadata = try call.flag("metadata")
+        guard !showsMetadata || !ofUploads else {
+            throw S3Error.notImplemented("metadata in a listing of uploads")
+        }
         let (names, isTruncated) = try await bucket.list(query)
+        let entries =
+            showsMetadata
+            ? try await ListedMetadata.entries(for: names, in: bucket, context)
+            : names.map { ($0, nil) }
         return Page(
-            query: query, names: names, isTruncated: isTruncated, encodesNames: !encoding.isEmpty)
+            query: query, entries: entries, isTruncated: isTruncated,
+            last: isTruncated ? names.last : nil, encodesNames: !encoding.isEmpty)
     }
 
     private static func describe(_ xml: inout XMLWriter, _ object: ListedName.Summary) {
@@ -134,7 +145,7 @@ struct ListingCalls {
         let showsOwner = try call.flag("fetch-owner")
         return page.response("ListBucketResult", entry: "Contents") { xml in
             xml.add("Name", bucket.name)
-            xml.add("KeyCount", page.names.count)
+            xml.add("KeyCount", page.entries.count)
             xml.add("ContinuationToken", token)
             xml.add("NextContinuationToken", page.last.map { Base64.encodeURL($0.name) })
             if !start.isEmpty { xml.add("StartAfter", name: start) }

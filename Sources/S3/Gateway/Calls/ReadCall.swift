@@ -8,6 +8,9 @@ import Sockets
 
 /// The calls that get an object, or its head.
 struct ReadCall {
+    /// The content type of an object that was stored without one.
+    static let defaultType = "binary/octet-stream"
+
     let context: CallContext
     let object: BucketObject
 
@@ -164,7 +167,7 @@ struct ReadCall {
             headers = headers.filter { $0.name != name } + [ObjectHeader(name, value)]
         }
         if !headers.contains(where: { $0.name == "content-type" }) {
-            headers.append(ObjectHeader("Content-Type", "binary/octet-stream"))
+            headers.append(ObjectHeader("Content-Type", Self.defaultType))
         }
         if record.etag.parts > 0, call.query["partNumber"] != nil {
             headers.append(ObjectHeader("x-amz-mp-parts-count", "\(record.etag.parts)"))
