@@ -52,7 +52,8 @@ import Testing
 
     private func allows(_ line: String, _ key: String, isPublic: Bool) throws -> Bool {
         let policy = """
-            {"Statement": {"Effect": "Allow", "Principal": "*", "Action": ["s3:GetObject", "s3:ListBucket"],
+            {"Statement": {"Effect": "Allow", "Principal": "*",
+            "Action": ["s3:GetObject", "s3:ListBucket", "s3:GetBucketLocation"],
             "Resource": ["arn:aws:s3:::pics", "arn:aws:s3:::pics/a/*"]}}
             """
         let everyone = try PublicPolicy.grantee(

@@ -198,6 +198,57 @@ import Testing
 
     @Test(
         arguments: [
+            ("StringEquals", "*", ["*"]), ("StringEquals", "a/*", ["a/*"]),
+            ("StringEquals", "a/", ["a/"]), ("StringEquals", "", [""]),
+            ("StringLike", "a/", ["a/"]),
+            ("StringLike", "a/*", ["a/", "a/*", "a/b"]), ("StringLike", "a?", nil),
+            ("StringLike", "*b", nil), ("StringEquals", "${aws:username}", nil),
+            ("StringNotEquals", "a/", nil), ("StringLikeIfExists", "a/*", nil),
+        ] as [(String, String, [String]?)])
+    func whichPrefixesAConditionAllows(test: String, value: String, expected: [String]?) throws {
+        let everyone = try? grantee([
+            "Action": #""s3:ListBucket""#, "Resource": #""arn:aws:s3:::pics""#,
+            "Condition": #"{"\#(test)": {"s3:prefix": "\#(value)"}}"#,
+        ])
+        let bucket = try #require(BucketName("pics"))
+        let allowed = everyone.map { everyone in
+            ["", "*", "a/", "a/*", "a/b", "b"].filter {
+                everyone.may(.list, bucket, Array($0.utf8))
+            }
+        }
+        #expect(allowed == expected)
+    }
+
+    @Test(
+        arguments: [
+            ("s3:GetObject", []), ("s3:ListBucket", ["HEAD /pics"]),
+            ("s3:GetBucketLocation", ["GET /pics?location"]),
+        ] as [(String, [String])])
+    func whatAPolicyTellsAboutItsBucket(action: String, expected: [String]) throws {
+        let everyone = try grantee([
+            "Action": "\"\(action)\"", "Resource": #""arn:aws:s3:::pics*""#,
+        ])
+        let allowed = try ["HEAD /pics", "GET /pics?location", "GET /pics?versioning"].filter {
+            let call = try S3Call.parsing($0)
+            return refusal {
+                try Identity.nobody.authorize(Operation(call), call, everyone: everyone)
+            } == nil
+        }
+        #expect(allowed == expected)
+    }
+
+    @Test func aPolicyCanHaveItsIdAsMinIOSpellsIt() throws {
+        let text = """
+            {"ID": "a", "Statement":
+            {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "*"}}
+            """
+        let everyone = try PublicPolicy.grantee(
+            of: Array(text.utf8), for: #require(BucketName("pics")))
+        #expect(everyone.grants.map(\.description) == ["Read:pics/*"])
+    }
+
+    @Test(
+        arguments: [
             ("Effect", #""Deny""#, .notImplemented),
             ("Principal", #"{"AWS": "arn:aws:iam::1:root"}"#, .notImplemented),
             ("Action", #""s3:*""#, .notImplemented), ("Action", #""s3:*Object""#, .notImplemented),

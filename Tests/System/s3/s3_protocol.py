@@ -173,6 +173,8 @@ def public(lab, _):
     s3.expect(204, "PUT", "pics", listing, {"policy": ""})
     check(S3(s3.port, None).names("pics", prefix="open") == ["open/a"], "a public prefix cannot be listed")
     S3(s3.port, None).expect("AccessDenied", "GET", "pics", query={"prefix": "o"})
+    s3.expect(204, "PUT", "pics", listing.replace(b'"open"', b'"*"'), {"policy": ""})
+    S3(s3.port, None).expect("AccessDenied", "GET", "pics"), S3(s3.port, None).expect("AccessDenied", "GET", "pics", query={"versioning": ""})
     s3.expect(204, "PUT", "pics", policy(), {"policy": ""})
     for path in "pics/closed", "pics/open/a", "pics":
         s3.expect(204, "DELETE", path)

@@ -44,6 +44,8 @@ struct Identity: Sendable {
     var expiresAt = Int64.max
     /// A number that tells the key from the others, also after a reload.
     var keyID = 0
+    /// Whether a policy allows GetBucketLocation, which no action of a key file names.
+    var mayGetLocation = false
 
     /// Returns whether the identity has a right to an object, to a listing's prefix, or to a whole bucket.
     func may(_ right: Right, _ bucket: BucketName, _ name: [UInt8] = []) -> Bool {
@@ -102,6 +104,9 @@ struct Identity: Sendable {
         case .preflight: break
         case .listObjects where everyone.may(.list, bucket, request.key("prefix")): break
         case .getObject where everyone.may(.read, bucket, request.name): break
+        case .headBucket where everyone.may(.list, bucket): break
+        case .getDefault where everyone.mayGetLocation && AbsentFeature(request).name == "location":
+            break
         case .getACL where may(.readACL, bucket, request.name): break
         case .putACL where may(.writeACL, bucket, request.name): break
         case .deleteBucket where may(.deleteBucket, bucket): break
@@ -121,7 +126,7 @@ struct Identity: Sendable {
         // For such a key, the call only confirms that the bucket exists.
         case .createBucket where knows(bucket, by: .write) || knows(bucket, by: .create): break
         case .listBuckets, .headBucket, .getDefault:
-            guard knows(bucket) || everyone.knows(bucket) else { throw refusal(.read, bucket) }
+            guard knows(bucket) else { throw refusal(.read, bucket) }
         case .deleteObjects:
             guard knows(bucket, by: .write) else { throw refusal(.write, bucket) }
         case .createBucket, .deleteBucket, .getSetting, .putSetting, .deleteSetting, .putDefault,

@@ -5,6 +5,8 @@ enum Scope: Sendable, CustomStringConvertible {
     /// All paths that begin with these bytes.
     case prefix([UInt8])
     case object([UInt8])
+    /// The listings with exactly this prefix, which only a policy can name.
+    case listing([UInt8])
     /// SeaweedFS's wildcards: `*` stands for any bytes, and `?` for one byte.
     ///
     /// Before the pattern's first slash, they stay within the bucket's name. Otherwise `*/uploads/*`
@@ -30,7 +32,8 @@ enum Scope: Sendable, CustomStringConvertible {
     var description: String {
         switch self {
         case .prefix(let bytes): String(decoding: bytes, as: UTF8.self) + "*"
-        case .object(let bytes), .pattern(let bytes): String(decoding: bytes, as: UTF8.self)
+        case .object(let bytes), .listing(let bytes), .pattern(let bytes):
+            String(decoding: bytes, as: UTF8.self)
         }
     }
 
@@ -59,6 +62,7 @@ enum Scope: Sendable, CustomStringConvertible {
         return switch self {
         case .prefix(let start): start.isEmpty || path.starts(with: start)
         case .object(let only): !isListing && path == only
+        case .listing(let only): isListing && path == only
         // A listing shows every name that continues its prefix, so the pattern must allow that too.
         // One such as `*.jpg` selects objects, even if it happens to match the bucket's name.
         case .pattern(let pattern) where isListing && pattern.contains(Self.anyBytes):
@@ -73,7 +77,7 @@ enum Scope: Sendable, CustomStringConvertible {
     func touches(_ bucket: BucketName) -> Bool {
         let path = Array("\(bucket)/".utf8)
         switch self {
-        case .prefix(let start), .object(let start):
+        case .prefix(let start), .object(let start), .listing(let start):
             return path.starts(with: start) || start.starts(with: path)
         case .pattern(let pattern):
             if let slash = pattern.firstIndex(of: Self.slash) {

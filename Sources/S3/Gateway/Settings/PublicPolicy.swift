@@ -24,21 +24,23 @@ enum PublicPolicy {
 
     /// Returns the identity that has what the policy grants to everyone.
     static func grantee(of document: [UInt8], for bucket: BucketName) throws -> Identity {
+        // MinIO returns a policy's `Id` as `ID`.
         guard let policy = JSONTree(parsing: document)?.fields,
             let statements = policy["Statement"]?.items, !statements.isEmpty,
-            Set(policy.keys).isSubset(of: ["Version", "Id", "Statement"])
+            Set(policy.keys).isSubset(of: ["Version", "Id", "ID", "Statement"])
         else { throw malformed("a policy must be JSON with a Statement, and no field twice") }
+        let allowed = try statements.map { try allowance(of: $0.fields, for: bucket) }
         return Identity(
-            name: Identity.nobody.name,
-            grants: try statements.flatMap { try grants(of: $0.fields, for: bucket) })
+            name: Identity.nobody.name, grants: allowed.flatMap(\.grants),
+            mayGetLocation: allowed.contains(where: \.hasLocation))
     }
 
     /// Translates a statement into the actions of a key file, such as `Read:photos/public/*`.
     ///
     /// It throws for anything that would limit the statement, or let everyone change something. Other
     /// reading actions grant nothing, which only exposes less than the policy's author expects.
-    private static func grants(of statement: [String: JSONTree], for bucket: BucketName) throws
-        -> [Identity.Grant]
+    private static func allowance(of statement: [String: JSONTree], for bucket: BucketName) throws
+        -> (grants: [Identity.Grant], hasLocation: Bool)
     {
         guard
             Set(statement.keys).subtracting(["Sid", "Condition"]) == [
@@ -49,7 +51,7 @@ enum PublicPolicy {
             .subtracting(inertActions)
         if statement["Effect"] == .text("Deny") {
             guard actions.isEmpty else { throw denial }
-            return []
+            return ([], false)
         }
         let principal = statement["Principal"].map { $0.fields["AWS"] ?? $0 }
         guard statement["Effect"] == .text("Allow"), principal?.items == [.text("*")],
@@ -62,15 +64,18 @@ enum PublicPolicy {
         else { throw publicWriting }
         func allows(_ action: String) -> Bool { Wildcard.fits(action, anyOf: Array(actions)) }
         let condition = statement["Condition"].flatMap { $0 == .object([:]) ? nil : $0 }
-        let prefixes = try condition.map(patterns)
-        guard prefixes == nil || !allows("s3:getobject") else { throw unsupported }
+        let listings = try condition.map { try Self.listings(under: $0, in: bucket) }
+        guard listings == nil || !allows("s3:getobject") else { throw unsupported }
         var grants: [Identity.Grant] = []
+        var hasLocation = false
         for resource in (statement["Resource"]?.items ?? []).map({ $0.text ?? "" }) {
             let (isBucket, objects) = try parts(of: resource, in: bucket)
             // Listing applies to the bucket's own resource, and reading to those of its objects.
             if isBucket, allows("s3:listbucket") {
-                grants += try (prefixes ?? [""]).map { try grant(.list, bucket, $0) }
+                grants += try listings ?? [grant(.list, bucket, "")]
             }
+            // A request for the location has no prefix, so it meets no condition.
+            if isBucket, listings == nil, allows("s3:getbucketlocation") { hasLocation = true }
             if let objects, allows("s3:getobject") {
                 grants.append(try grant(.read, bucket, objects))
             }
@@ -80,7 +85,7 @@ enum PublicPolicy {
                 "no Action applies to the Resource: s3:GetObject needs one such as \(arn)\(bucket)/*"
             )
         }
-        return grants
+        return (grants, hasLocation)
     }
 
     private static let arn = "arn:aws:s3:::"
@@ -116,16 +121,22 @@ enum PublicPolicy {
         return grant
     }
 
-    /// Returns the paths that a condition on `s3:prefix` lets everyone list.
-    ///
-    /// Even `StringEquals` allows the longer prefixes, which show nothing that the stated one does not.
-    private static func patterns(of condition: JSONTree) throws -> [String] {
+    /// Returns the listings that a condition on `s3:prefix` allows; only `StringLike` has wildcards.
+    private static func listings(under condition: JSONTree, in bucket: BucketName) throws
+        -> [Identity.Grant]
+    {
         guard condition.fields.count == 1, let (test, values) = condition.fields.first,
             ["StringEquals", "StringLike"].contains(test),
             values.fields.count == 1, let prefixes = values.fields["s3:prefix"]?.items
         else { throw unsupported }
-        return prefixes.compactMap(\.text).map {
-            test == "StringLike" && $0.hasSuffix("*") ? "/\($0)" : "/\($0)*"
+        return try prefixes.compactMap(\.text).map { prefix in
+            let hasWildcard =
+                test == "StringLike" && prefix.utf8.contains { "*?".utf8.contains($0) }
+            // Both operators would replace a variable, which `grant` refuses.
+            guard !hasWildcard, !prefix.contains("${") else {
+                return try grant(.list, bucket, "/\(prefix)")
+            }
+            return Identity.Grant(right: .list, scope: .listing(Array("\(bucket)/\(prefix)".utf8)))
         }
     }
 
