@@ -4,7 +4,7 @@
     acls       an ACL never publishes, and is refused only if it would hide what is public
     settings   those that change nothing are stored, and read back
     tags       on objects and buckets, in uploads, copies and forms, and who may change them
-    metadata   a listing with metadata=true has what its caller may read
+    metadata   a listing with metadata=true, and a get that asks for tags, have what their caller may read
     version2   Signature Version 2 in a header, by botocore
     presigned  the holder of a URL of either version cannot make it do more
     origins    CORS without rules, and -allowedOrigins
@@ -197,6 +197,9 @@ def metadata(lab, _):
             check((found := listed(key, query | {"metadata": "true"})) == expected, f"{key} gets {found} for {query}")
     check(listed("admin", {"list-type": 2}) == [nothing] * 3, "a plain listing has metadata")
     check(s3.names("pics", metadata="true", delimiter="/", max_keys=1) == ["open/", "plain", "secret"], "the pages are wrong")
+    for key, asked, expected in ("admin", "ACCESS", [tagged, "1"]), ("admin", "", [None, "1"]), (None, "ACCESS", [None, None]):
+        head = S3(s3.port, key).expect(200, "GET", "pics/open/a", headers={"x-amz-tagging-directive": asked} if asked else {}).headers
+        check([head["x-amz-tagging"], head["x-amz-tagging-count"]] == expected, f"{key} gets {head}")
 
 
 def version2(lab, random):

@@ -133,7 +133,7 @@ def mc(lab, _):
         return lambda: lab.program_output("mc", *words, **{name: value})
     lab.round_trip(run("mirror", lab.source, "weed/photos"), run("mirror", "weed/photos", lab.back), run("rm", "--recursive", "--force", "weed/photos"))
     lab.s3.put("photos/a", b"a", headers={"x-amz-meta-owner": "shop", "content-type": "text/x", "x-amz-tagging": "year=2026"})
-    # With two aliases, mc takes the buckets for two servers', and sends the bytes and the listed tags itself.
+    # With two aliases, mc takes the buckets for two servers', and sends the bytes and the tags itself.
     hosts = dict.fromkeys(["MC_HOST_old", "MC_HOST_new"], lab.here(SETTINGS["mc"]).split("=", 1)[1])
     lab.program_output("mc", "mirror", "--preserve", "old/photos", "new/pics", **hosts)
     head = lab.s3.expect(200, "HEAD", "pics/a").headers

@@ -153,6 +153,9 @@ struct ReadCall {
                 headers.append(header)
                 continue
             }
+            guard context.identity.mayReadTags(object.bucket.name, object.name) else { continue }
+            // By this extension of MinIO's, `mc mirror --preserve` gets the tags that it copies.
+            if call["x-amz-tagging-directive"] == "ACCESS" { headers.append(header) }
             let count = header.value.split(separator: "&").count
             headers.append(ObjectHeader("x-amz-tagging-count", "\(count)"))
         }
