@@ -19,6 +19,11 @@ final class GatewayMetrics: Sendable {
 
     func count(_ operation: Operation?, status: Int, since start: ContinuousClock.Instant) {
         times.withLock { $0[operation, default: Durations()].add(since: start) }
+        count(operation, status: status)
+    }
+
+    /// Counts an outcome without a time, such as the failure of a download that has begun.
+    func count(_ operation: Operation?, status: Int) {
         counts.withLock { $0[Series(operation: operation, status: status), default: 0] += 1 }
     }
 

@@ -13,7 +13,6 @@ package final class S3Gateway: RequestHandler {
     private let cluster: ClusterLink
     private let shared: CallContext.Shared
     private let options: GatewayOptions
-    private let metrics = GatewayMetrics()
     private let readiness: Readiness
     private let keys: Mutex<KeyRing>
 
@@ -36,7 +35,7 @@ package final class S3Gateway: RequestHandler {
     package var keyRing: KeyRing { keys.withLock { $0 } }
 
     package func writeMetrics(to text: inout MetricsText) {
-        metrics.write(to: &text)
+        shared.metrics.write(to: &text)
         shared.memory.write(to: &text)
         shared.images?.write(to: &text, prefix: "weed_s3_image")
     }
@@ -105,7 +104,7 @@ package final class S3Gateway: RequestHandler {
         _ operation: Operation?, with response: S3Response, to exchange: Exchange,
         _ context: CallContext?, since start: ContinuousClock.Instant
     ) {
-        metrics.count(operation, status: response.status, since: start)
+        shared.metrics.count(operation, status: response.status, since: start)
         if let signer = context?.signer { exchange.noteUser(signer.name) }
         // The access log shows the path, which does not name the object of these requests.
         if let call = context?.call, let bucket = call.bucket,

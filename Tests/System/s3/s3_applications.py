@@ -16,7 +16,7 @@
     nginx      the manual's settings pass metadata, signed headers and the reasons for refusals
     caddy      the same
     long       a long copy keeps its connection alive through both proxies, and stops without its client
-    late       a copy or completion that fails after its early 200 looks like no success, and is logged and counted
+    late       a copy, completion or download that fails after its 200 looks like no success, and is logged and counted
 
 boto3 is installed under .build-s3-clients. The binary is WEED_BINARY. The servers use free ports on loopback.
 """
@@ -553,6 +553,16 @@ def late(lab, _):
     lab.wait("the reasons in the log", lambda: "NoSuchKey" in gateway.log() and "InvalidPart" in gateway.log())
     metrics = lab.request(port, "/metrics").body
     check(b'{operation="putObject",code="404"} 4' in metrics and b'{operation="completeUpload",code="400"} 1' in metrics, "the failures are not counted")
+
+    s3.put("pics/large", bytes(20 * MIB) + b"the-last-chunk")
+    lab.stop(server := lab.servers[0])
+    for path in server.directory.glob("s3_*.dat"):
+        path.write_bytes(path.read_bytes().replace(b"the-last-chunk", b"THE-last-chunk"))
+    lab.join(server)
+    with contextlib.suppress(http.client.IncompleteRead):
+        check(False, f"the download of a damaged object ends with {s3.send('GET', 'pics/large').status}")
+    lab.wait("the download in the log", lambda: "path=/pics/large" in gateway.log())
+    check(b'{operation="getObject",code="500"} 1' in lab.request(port, "/metrics").body, "the broken download is not counted")
 
 
 if __name__ == "__main__":

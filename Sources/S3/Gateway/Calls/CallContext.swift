@@ -17,6 +17,7 @@ final class CallContext {
         let settings = SettingsCache()
         let memory: TransferMemory
         let failures: FailureLog
+        let metrics = GatewayMetrics()
         let ignoredACLs: IgnoredACLs
 
         init(cache: BucketCache, images: ImageProcessor?, memory: TransferMemory, logger: Logger) {

@@ -192,20 +192,28 @@ private final class Download: BodySource {
     private let read: () async throws -> ByteBuffer?
     private let loop: Loop
     private var memory: TransferMemory.Share?
+    /// Logs and counts a failure, of which the client sees only the broken connection.
+    private let report: (S3Error) -> Void
 
     init(_ context: CallContext, _ read: @escaping () async throws -> ByteBuffer?) {
         self.read = read
         loop = context.cluster.loop
         memory = context.memory
+        report = {
+            [shared = context.shared, request = context.call.http, signer = context.signer] in
+            shared.failures.note($0, of: request, by: signer, isLate: true)
+            shared.metrics.count(.getObject, status: $0.status)
+        }
     }
 
     func next(_ then: @escaping (Result<ByteBuffer?, any Error>) -> Void) {
-        let work = OnLoop((read: read, then: then), on: loop)
+        let work = OnLoop((read: read, report: report, then: then), on: loop)
         loop.spawn {
             do {
                 let piece = try await work.here.read()
                 work.here.then(.success(piece))
             } catch {
+                work.here.report(S3Error(error))
                 work.here.then(.failure(error))
             }
         }
