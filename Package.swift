@@ -363,7 +363,7 @@ let package = Package(
                 "TestSupport",
             ]),
         tests("PagesTests", ["Digests", "Log", "Pages"]),
-        tests("PlatformTests", ["Locks", "Platform", "TestSupport"]),
+        tests("PlatformTests", ["CPosix", "Locks", "Platform", "TestSupport"]),
         tests(
             "ProcessTests",
             [

@@ -162,7 +162,7 @@ extension Disk {
         return try file.bytes(at: 0, count: Int(length))
     }
 
-    /// Replaces a small file atomically and durably, preserving its owner and mode.
+    /// Replaces a small file atomically and durably, preserving its owner, mode and ACL.
     public func replaceFile(
         _ path: String, in directory: String, with bytes: [UInt8]
     ) throws(DiskError) {

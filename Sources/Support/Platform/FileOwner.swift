@@ -1,12 +1,19 @@
+import CPosix
 import Glibc
 
-/// Owner, group and permissions of a file.
+/// Owner, group and permissions of a file, including its POSIX ACL.
 ///
 /// Keeps files usable by a service when root runs a command in the service's directory.
 package struct FileOwner: Sendable, Equatable {
     package let user: UInt32
     private let group: UInt32
     private let mode: UInt32
+    /// The ACL in the kernel's encoding; it is empty if the mode says everything.
+    private let acl: [UInt8]
+
+    private static let aclAttribute = "system.posix_acl_access"
+    /// The largest extended attribute that Linux stores.
+    private static let aclLimit = 65_536
 
     /// Reads the ownership of `path`; returns `nil` if the file does not exist.
     package init?(of path: String) {
@@ -14,12 +21,17 @@ package struct FileOwner: Sendable, Equatable {
         user = status.st_uid
         group = status.st_gid
         mode = status.st_mode & 0o777
+        acl = unsafe withUnsafeTemporaryAllocation(of: UInt8.self, capacity: Self.aclLimit) {
+            let count = unsafe getxattr(
+                PathText.path(path), Self.aclAttribute, $0.baseAddress, $0.count)
+            return unsafe Array($0.prefix(max(count, 0)))
+        }
     }
 
     /// Whether this process can create files with this owner.
     package var isAssignable: Bool { geteuid() == 0 || geteuid() == user }
 
-    /// Applies the owner and mode to a file or directory that this process owns, ignoring failures.
+    /// Applies the owner and permissions to a file or directory that this process owns, ignoring failures.
     ///
     /// The owner always gets read and write access. Links are skipped, because the directory's
     /// owner could point them at any file.
@@ -33,6 +45,8 @@ package struct FileOwner: Sendable, Equatable {
         let isDirectory = status.st_mode & S_IFMT == S_IFDIR
         guard isDirectory || status.st_nlink == 1 else { return }
         try? changeOwner(of: descriptor, path)
+        // A new file keeps the ACL that it has inherited, unless its model has one.
+        guard let mode = acl.isEmpty ? mode : try? applyACL(to: descriptor, path) else { return }
         _ = fchmod(descriptor, isDirectory ? mode | 0o700 : mode & 0o666 | 0o600)
     }
 
@@ -73,7 +87,7 @@ package struct FileOwner: Sendable, Equatable {
 }
 
 extension FileOwner {
-    /// Gives the file at `path` the owner, group and mode of `source`; does nothing if either is missing.
+    /// Gives the file at `path` the owner, group, mode and ACL of `source`; does nothing if either is missing.
     ///
     /// An unprivileged process still applies the mode, and the group if it belongs to that group.
     /// File systems without owners or modes are tolerated.
@@ -91,9 +105,35 @@ extension FileOwner {
         if found.st_uid != wanted.user || found.st_gid != wanted.group {
             try wanted.changeOwner(of: descriptor, path)
         }
-        if found.st_mode & 0o777 != wanted.mode {
-            try check(fchmod(descriptor, wanted.mode), "fchmod", path)
+        try wanted.applyPermissions(to: descriptor, path)
+    }
+
+    /// Gives an open file this ACL, and the bits of this mode that are in `mask`.
+    package func applyPermissions(to descriptor: CInt, _ path: String, mask: UInt32 = 0o777)
+        throws(DiskError)
+    {
+        let mode = try applyACL(to: descriptor, path) & mask
+        var found = stat()
+        try Self.check(unsafe fstat(descriptor, &found), "fstat", path)
+        if found.st_mode & 0o777 != mode {
+            try Self.check(fchmod(descriptor, mode), "fchmod", path)
         }
+    }
+
+    /// Replaces the ACL that a file has inherited from its directory, and returns the mode to set.
+    private func applyACL(to descriptor: CInt, _ path: String) throws(DiskError) -> UInt32 {
+        guard !acl.isEmpty else {
+            // Most files have no ACL, and asking spares the file system a write.
+            if unsafe fgetxattr(descriptor, Self.aclAttribute, nil, 0) > 0 {
+                let result = unsafe fremovexattr(descriptor, Self.aclAttribute)
+                try Self.check(result, "fremovexattr", path)
+            }
+            return mode
+        }
+        let result = unsafe fsetxattr(descriptor, Self.aclAttribute, acl, acl.count, 0)
+        try Self.check(result, "fsetxattr", path)
+        // With an ACL, the group's bits are its mask. Without it, they would widen the group's rights.
+        return result == 0 ? mode : mode & ~0o070
     }
 
     /// Sets the user and group of an open file, or only the group if that is all that is permitted.

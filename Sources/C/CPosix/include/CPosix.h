@@ -9,6 +9,7 @@
 #include <sys/sendfile.h>
 #include <sys/types.h>
 #include <sys/uio.h>
+#include <sys/xattr.h>
 
 /// CRC-32C (Castagnoli) of `length` bytes, continuing from `crc` (0 to start).
 /// Uses the processor's instruction where it has one, a table elsewhere.

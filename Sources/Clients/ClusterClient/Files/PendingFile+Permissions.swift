@@ -7,6 +7,6 @@ extension PendingFile {
         var status = stat()
         guard unsafe lstat(PathText.path(path), &status) == 0, status.st_mode & S_IFMT == S_IFREG
         else { return }
-        _ = fchmod(descriptor, status.st_mode & 0o666)
+        try? FileOwner(of: path)?.applyPermissions(to: descriptor, path, mask: 0o666)
     }
 }
