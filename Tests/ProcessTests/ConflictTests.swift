@@ -101,7 +101,8 @@ extension BlackBox {
             defer { try? files.removeItem(at: root) }
             func start(_ names: String...) throws -> Child {
                 let paths = names.map { root.appending(path: $0).path }.joined(separator: ",")
-                return try Child(Child.serverArguments(root) + ["-dir=\(paths)"])
+                let others = Child.serverArguments(root).filter { !$0.hasPrefix("-dir=") }
+                return try Child(others + ["-dir=\(paths)"])
             }
             func foundsCluster(_ server: Child) throws -> Bool {
                 try server.waitUntil("it is ready") { $0.contains("try it:") }

@@ -8,7 +8,7 @@ import subprocess
 import time
 
 from cells import run
-from harness import LOOPBACK, ROOT, Client, fail, free_ports
+from harness import LOOPBACK, ROOT, Client, fail, free_ports, without_overridden
 
 READY_SECONDS = 30
 
@@ -101,7 +101,7 @@ class Cluster:
         common = [f"-ip={LOOPBACK}", f"-ip.bind={LOOPBACK}", f"-port={port}"]
         words = [self.binaries[kind], command, f"{flag}={directory}", *common, *flags]
         what = "master" if command == "master" else "volume server"
-        return Process(f"{kind} {what}", words, directory + ".log").start()
+        return Process(f"{kind} {what}", without_overridden(words), directory + ".log").start()
 
     def start_master(self, kind, flags=()):
         self.master_kind, self.master_port = kind, free_port()

@@ -116,6 +116,17 @@ def free_ports():
     fail("no free ports")
 
 
+def without_overridden(words: list[str]) -> list[str]:
+    """Keeps only the last value of each list flag, so that a check can replace a default of its harness; weed refuses a second one."""
+
+    def name(word: str) -> str:
+        return word.partition("=")[0].removeprefix("-volume.").removeprefix("-master.").lstrip("-").replace("mserver", "master")
+
+    lists = {"dir", "master", "peers", "whiteList", "max", "disk", "minFreeSpace"}
+    names = [name(word) if word.startswith("-") and "=" in word and not word.startswith("-master.dir=") else "" for word in words]
+    return [word for index, word in enumerate(words) if names[index] not in lists or names[index] not in names[index + 1:]]
+
+
 class Server:
     """A `weed server` process. Ends with this process at the latest."""
 
@@ -147,7 +158,7 @@ class Server:
         self.started = time.monotonic()
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(
-                command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=self.env
+                without_overridden(command), stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=self.env
             )
         if wait:
             self.wait_ready()

@@ -11,7 +11,7 @@ import time
 
 from cluster import Process
 from freeze import freeze
-from harness import LOOPBACK, Client, fail
+from harness import LOOPBACK, Client, fail, without_overridden
 
 CLONE_NEWNET = 0x40000000
 
@@ -60,7 +60,7 @@ class Server:
         if words is not None:
             self.words = list(words)
         prefix = ["ip", "netns", "exec", self.netns] if self.netns else []
-        self.process = Process(self.name, prefix + self.words, self.log_path).start()
+        self.process = Process(self.name, prefix + without_overridden(self.words), self.log_path).start()
         self.started = time.monotonic()
         return self
 
