@@ -77,7 +77,7 @@ struct SpellingTests {
             ("dir=/a -open=true", "write one setting per line"),
             ("--dir=/a", "f:1: --dir is read as a setting"),
             ("--open", "f:1: --open is a comment here"),
-            ("dir=/a\nDir=/b", "f:2: Dir is already set on line 1"),
+            ("open=false\nOpen=true", "f:2: Open is already set on line 1"),
             ("[main]\ndir=/a", "f:1: [main] has no effect"),
             ("dir=~nobody/a", "there is no user nobody"),
         ])

@@ -16,6 +16,15 @@ func sources(_ directories: String..., config: String? = nil) -> SecuritySources
 }
 
 @Suite struct SecuritySettingsTests {
+    @Test(arguments: ["KEY", "READ_KEY", "ACCEPTED_KEYS"], ["${hidden}", "<hidden>", "'hidden'"])
+    func aTokenKeyThatIsNotMeantIsRefused(name: String, value: String) {
+        let variable = "WEED_JWT_SIGNING_\(name)"
+        let sources = SecuritySources(directories: [], environment: [variable: value]) { _ in "" }
+        let error = #expect(throws: SecurityError.self) { try sources.load() }
+        #expect(error?.description.hasPrefix(variable) == true)
+        #expect(error?.description.contains("hidden") == false)
+    }
+
     @Test(arguments: [
         ("s.toml", "[jwt.signing]\nkey = \"31337\""),
         ("s.toml", "\u{FEFF}[Jwt.Signing]\r\n  KEY='31337' # why\r\n"),

@@ -21,6 +21,8 @@ struct FlagFile {
     private(set) var values: [String: Value] = [:]
     /// Warnings about ambiguous lines, each shown only if `name` is a declared flag.
     private(set) var warnings: [(name: String, text: String)] = []
+    /// The later values of the names that are set again, by lowercased name.
+    private(set) var repetitions: [String: [String]] = [:]
 
     static let none = FlagFile()
     private init() { path = "" }
@@ -89,16 +91,20 @@ struct FlagFile {
             if values[value.name.lowercased()] == nil {
                 warn(value, "--\(value.name) is read as a setting; start a comment with #")
             }
-            add(value)
+            add(value, isDashed: true)
         }
     }
 
-    private mutating func add(_ value: Value) {
+    private mutating func add(_ value: Value, isDashed: Bool = false) {
         guard let first = values[value.name.lowercased()] else {
             values[value.name.lowercased()] = value
             return
         }
         guard first.written.text != value.written.text else { return }
+        // A line that begins with two dashes may be meant as a comment.
+        if !isDashed {
+            repetitions[value.name.lowercased(), default: []].append(value.written.text)
+        }
         warn(value, "\(value.name) is already set on line \(first.line), which counts")
     }
 

@@ -23,7 +23,8 @@ extension FlagReader {
     }
 
     private func readPath(_ entry: HelpEntry, isList: Bool) -> String? {
-        read(entry) { resolve($0, isList: isList) }
+        if isList { lists(entry.names[0]) }
+        return read(entry) { resolve($0, isList: isList) }
     }
 
     /// Returns a path without quotes or comments and with `~` expanded, or `nil` if it is invalid.

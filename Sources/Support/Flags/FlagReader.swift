@@ -59,6 +59,8 @@ public final class FlagReader {
     private var isFileInherited = false
     private var isCommandLineOnly = false
     private var synonyms: [String: [String]] = [:]
+    /// The flags that ``lists(_:)`` has declared.
+    var listNames: Set<String> = []
     private(set) var advice: [String: String] = [:]
 
     /// Creates a reader for the arguments after the command name, and loads the options file.
@@ -208,7 +210,7 @@ extension FlagReader {
     /// Adds a warning to print before the command runs.
     public func warn(_ text: String) { notesFound.append((.max, text)) }
 
-    /// Reads a flag that has a default; if the flag is repeated, the last value wins.
+    /// Reads a flag that has a default; if it is repeated and no list, the last value wins.
     public func value<Value: FlagValue>(
         _ name: String, or alias: String? = nil, default value: Value, _ help: String
     ) -> Value {
@@ -335,7 +337,9 @@ extension FlagReader {
         _ entry: HelpEntry, alone: String? = nil, interpret: (Found) -> String?
     ) -> Value? {
         var last: Value?
-        for found in take(entry.names, alone: alone) {
+        let all = take(entry.names, alone: alone)
+        if Value.isList || listNames.contains(entry.names[0]) { refuseRepetition(of: all) }
+        for found in all {
             let form = alone == nil ? " <\(entry.names[0])>" : "=<true|false>"
             let flag = "'-\(found.name)\(form)'"
             guard found.value != nil else {

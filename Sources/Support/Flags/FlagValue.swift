@@ -4,6 +4,8 @@ public protocol FlagValue {
     init?(argument: String)
     /// The valid values of an enumeration; empty for other types.
     static var choices: [String] { get }
+    /// Whether a value is a comma-separated list, so that its flag must not be repeated.
+    static var isList: Bool { get }
     /// The value as it is written on a command line.
     var argument: String { get }
 }
@@ -11,6 +13,8 @@ public protocol FlagValue {
 extension FlagValue {
     /// Empty by default.
     public static var choices: [String] { [] }
+    /// False by default.
+    public static var isList: Bool { false }
     /// The value as text.
     public var argument: String { "\(self)" }
 }

@@ -24,7 +24,7 @@ package enum Spelling {
     }
 
     /// Returns the candidate closest to `word`, if `word` can be a typo or an abbreviation of it.
-    static func nearest(to word: String, in candidates: [String]) -> String? {
+    package static func nearest(to word: String, in candidates: [String]) -> String? {
         let limit = max(1, word.count / 3)
         // Reject candidates in which every letter differs, or any two one-letter names would match.
         let scored = candidates.map { (distance(word, $0), $0) }

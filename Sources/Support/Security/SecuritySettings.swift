@@ -1,3 +1,4 @@
+package import Flags
 import Model
 
 /// A security configuration that cannot be used; the message never contains a secret.
@@ -78,6 +79,29 @@ package struct SecuritySettings: Sendable, Equatable {
         guard let text = self[name] else { return nil }
         guard let number = Int(text) else { throw error(name, "must be a whole number") }
         return number
+    }
+
+    /// Throws if `text`, which is a value of the setting `name`, has a flaw.
+    package func check(_ text: String, of name: String, as kind: SettingText.Kind)
+        throws(SecurityError)
+    {
+        if let flaw = SettingText.flaw(of: text, as: kind) { throw error(name, flaw) }
+    }
+
+    /// Throws if a key for tokens, or a name that admits certificates, has a flaw.
+    func checkKeysAndNames() throws(SecurityError) {
+        for role in ["master", "volume"] {
+            let setting = "grpc.\(role).allowed_commonNames"
+            for name in list(setting) { try check(name, of: setting, as: .name) }
+        }
+        let domain = "grpc.allowed_wildcard_domain"
+        if let suffix = self[domain] { try check(suffix, of: domain, as: .name) }
+        for section in ["jwt.signing", "jwt.signing.read"] {
+            let own = "\(section).key"
+            let others = "\(section).accepted_keys"
+            if let key = self[own] { try check(key, of: own, as: .secret) }
+            for key in list(others) { try check(key, of: others, as: .secret) }
+        }
     }
 
     /// Returns where a setting is defined, as `path:line` or the name of an environment variable.

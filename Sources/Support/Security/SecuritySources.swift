@@ -34,6 +34,12 @@ package struct SecuritySources: Sendable {
 
     /// Reads the settings, and calls `warn` for each skipped file or directory.
     package func load(warn: (String) -> Void = { _ in }) throws(SecurityError) -> SecuritySettings {
+        let settings = try find(warn: warn)
+        try settings.checkKeysAndNames()
+        return settings
+    }
+
+    private func find(warn: (String) -> Void) throws(SecurityError) -> SecuritySettings {
         for (name, value) in environment
         where SecuritySettings.isVariable(name) && value.unicodeScalars.contains("\u{FFFD}") {
             throw SecurityError("\(name) is not UTF-8")
