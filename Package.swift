@@ -412,8 +412,10 @@ let package = Package(
         tests(
             "WeedTests",
             [
-                "Access", "AdminClient", "AdminDocuments", "Bytes", "ClusterClient",
-                "ClusterCommands", "CommandSupport", "Flags", "HTTPServer", "Locks", "Log", "Model",
+                "Access", "AdminClient", "AdminDocuments", "BucketMessages", "Bytes",
+                "ClusterClient",
+                "ClusterCommands", "CommandSupport", "Flags", "Gateway", "HTTPServer", "Locks",
+                "Log", "Model",
                 "Pages", "Platform", "Program", "RPC", "Raft", "S3Client", "Security", "Sockets",
                 "StorageCommands", "TestSupport", "Volume",
             ]),

@@ -65,14 +65,14 @@ import Testing
             keys["NEW"]?.identity.grants.map(\.description) == [
                 "Read:shop/*", "Write:shop/*", "List:shop/*",
             ])
-        _ = try editor.delete(name, accessKey: nil)
+        _ = try editor.delete(KeyChoice(name))
         #expect(editor.bytes == bytes)
     }
 
     @Test(arguments: [compact, indented], forms)
     func aRotationReplacesTwoValues(text: String, form: String) throws {
         var editor = try KeyFileEditor(Self.encode(text, as: form))
-        _ = try editor.rotate("app", accessKey: nil, to: key(), now: Self.now, keepingUntil: nil)
+        _ = try editor.rotate(KeyChoice("app"), to: key(), now: Self.now, keepingUntil: nil)
         let wanted = text.replacing("OLD", with: "NEW").replacing("old-secret", with: "new-secret")
         #expect(editor.bytes == Self.encode(wanted, as: form))
     }
@@ -82,14 +82,14 @@ import Testing
         var editor = try KeyFileEditor(Self.encode(Self.indented, as: form))
         for (name, end) in [("NEW", Self.now + 60), ("NEWER", Self.now + 90)] {
             _ = try editor.rotate(
-                "app", accessKey: nil, to: key(name), now: Self.now, keepingUntil: end)
+                KeyChoice("app"), to: key(name), now: Self.now, keepingUntil: end)
         }
         let keys = try gateway(editor).keys
         #expect(
             ["OLD", "NEW", "NEWER"].map { keys[$0]?.identity.expiresAt } == [
                 Self.now + 60, Self.now + 90, .max,
             ])
-        #expect(try editor.delete("OLD", accessKey: nil).map(\.accessKey) == ["OLD"])
+        #expect(try editor.delete(KeyChoice("OLD")).map(\.accessKey) == ["OLD"])
         #expect(editor.keys.map(\.accessKey) == ["${ID}", "NEW", "NEWER"])
     }
 
@@ -98,7 +98,7 @@ import Testing
         let actions = try KeyActions(KeyActions.admin, on: [])
         _ = try editor.create("a", key("OLD"), actions, expiresAt: Self.now + 10)
         _ = try editor.rotate(
-            "a", accessKey: nil, to: key(), now: Self.now, keepingUntil: Self.now + 99,
+            KeyChoice("a"), to: key(), now: Self.now, keepingUntil: Self.now + 99,
             expiresAt: Self.now + 500)
         #expect(editor.keys.map(\.expiresAt) == [Self.now + 10, Self.now + 500])
     }
@@ -111,7 +111,7 @@ import Testing
         var editor = try KeyFileEditor(Array(text.utf8))
         let message = refusal {
             _ = try editor.rotate(
-                "a", accessKey: nil, to: key(), now: Self.now, keepingUntil: nil, expiresAt: 1 << 32
+                KeyChoice("a"), to: key(), now: Self.now, keepingUntil: nil, expiresAt: 1 << 32
             )
         }
         #expect(message.contains("earlier") && editor.bytes == Array(text.utf8))
@@ -122,7 +122,7 @@ import Testing
         let actions = try KeyActions(KeyActions.admin, on: [])
         _ = try editor.create("a", key("OLD"), actions, expiresAt: Self.now + 10)
         _ = try editor.rotate(
-            "a", accessKey: nil, to: key(), now: Self.now, keepingUntil: Self.now + 99)
+            KeyChoice("a"), to: key(), now: Self.now, keepingUntil: Self.now + 99)
         #expect(editor.keys.map(\.expiresAt) == [Self.now + 10, Self.now + 10])
     }
 
@@ -130,7 +130,7 @@ import Testing
         var editor = try KeyFileEditor(Array(Self.compact.utf8))
         #expect(editor.keys[0].accessKey == "${ID}" && editor.keys[0].isOn)
         let message = refusal {
-            _ = try editor.rotate("ops", accessKey: nil, to: key(), now: 0, keepingUntil: nil)
+            _ = try editor.rotate(KeyChoice("ops"), to: key(), now: 0, keepingUntil: nil)
         }
         #expect(message.contains("ID, SECRET") && editor.bytes == Array(Self.compact.utf8))
     }
@@ -138,19 +138,82 @@ import Testing
     @Test func oneOfSeveralKeysMustBeNamed() throws {
         var editor = try editor(identity("a", "a", "K2"), identity("b", "K3"))
         let message = refusal {
-            _ = try editor.rotate("a", accessKey: nil, to: key(), now: 0, keepingUntil: nil)
+            _ = try editor.rotate(KeyChoice(name: "a"), to: key(), now: 0, keepingUntil: nil)
         }
         #expect(message.contains("-accessKey=a or -accessKey=K2"))
-        _ = try editor.rotate("K2", accessKey: nil, to: key(), now: 0, keepingUntil: nil)
-        _ = try editor.delete("a", accessKey: "a")
+        _ = try editor.rotate(KeyChoice("K2"), to: key(), now: 0, keepingUntil: nil)
+        _ = try editor.delete(KeyChoice("a", accessKey: "a"))
         #expect(editor.keys.map(\.accessKey) == ["NEW", "K3"])
-        _ = try editor.delete("NEW", accessKey: nil)
+        _ = try editor.delete(KeyChoice("NEW"))
         #expect(editor.keys.map(\.name) == ["b"])
+    }
+
+    @Test(arguments: [["x", "K2"], ["K2"]])
+    func aWordThatFitsTwoThingsIsRefused(keys: [String]) throws {
+        var editor =
+            try keys.count == 2
+            ? editor(identity("x", keys[0], keys[1]), identity("b", "K3"))
+            : editor(identity("x", keys[0]), identity("b", "x"), identity("c", "K3"))
+        let before = editor.bytes
+        let word = KeyChoice("x")
+        for message in [
+            refusal { _ = try editor.keys(of: word) }, refusal { _ = try editor.delete(word) },
+            refusal { _ = try editor.disable(word) },
+            refusal { _ = try editor.enable(word, now: 0) },
+            refusal { _ = try editor.rotate(word, to: key(), now: 0, keepingUntil: nil) },
+        ] {
+            #expect(message.contains("-name=x ") && message.contains("-accessKey=x "))
+        }
+        #expect(editor.bytes == before)
+        #expect(try editor.keys(of: KeyChoice(name: "x")).compactMap(\.accessKey) == keys)
+        #expect(try editor.delete(KeyChoice(accessKey: "x")).map(\.accessKey) == ["x"])
+        #expect(editor.keys.map(\.accessKey) == ["K2", "K3"])
+    }
+
+    @Test func aNameThatIsItsOnlyAccessKeyIsOneThing() throws {
+        var editor = try editor(identity("x", "x"), identity("b", "K3"))
+        #expect(try editor.delete(KeyChoice("x")).count == 1)
+    }
+
+    @Test(arguments: [compact, indented], forms)
+    func enablingUndoesDisabling(text: String, form: String) throws {
+        let bytes = Self.encode(text, as: form)
+        var editor = try KeyFileEditor(bytes)
+        for _ in 0..<2 { _ = try editor.disable(KeyChoice("app")) }
+        #expect(try Array(gateway(editor).keys.keys) == ["value-of-ID"])
+        _ = try editor.enable(KeyChoice("OLD"), now: Self.now)
+        #expect(editor.bytes == bytes)
+    }
+
+    @Test func aKeyThatWasDisabledByItselfOutlastsThePauseOfItsName() throws {
+        var editor = try editor(identity("a", "K1", "K2", more: #""disabled": false, "#))
+        _ = try editor.disable(KeyChoice("K1"))
+        #expect(try editor.disable(KeyChoice("a")).map(\.isOn) == [false, false])
+        #expect(refusal { _ = try editor.enable(KeyChoice("K2"), now: 0) }.contains("-name=a"))
+        #expect(try editor.enable(KeyChoice("a"), now: 0).map(\.isOn) == [false, true])
+        #expect(try editor.enable(KeyChoice("K1"), now: 0).map(\.isOn) == [true])
+    }
+
+    @Test(arguments: [
+        (#""status": "Inactive", "enabled": false, "#, "accepted"),
+        (#""disabled": true, "readOnly": true, "#, "switches it off"),
+        (#""disabled": true, "expiration": "2020-01-01", "#, "has expired"),
+    ])
+    func aKeyIsEnabledOnlyIfItThenWorks(fields: String, result: String) throws {
+        var editor = try editor(identity("a", "K1", more: fields))
+        #expect(refusal { _ = try editor.enable(KeyChoice("a"), now: Self.now) }.contains(result))
+        #expect(editor.keys[0].isOn == (result == "accepted"))
+    }
+
+    @Test func aPlaceholderDoesNotKeepKeysFromBeingDeleted() throws {
+        var editor = try editor(identity("a", "<key>"), identity("b", "K2"), identity("c", "K3"))
+        for name in ["b", "a"] { _ = try editor.delete(KeyChoice(name)) }
+        #expect(try Array(gateway(editor).keys.keys) == ["K3"])
     }
 
     @Test func aNameStandsForAllItsIdentities() throws {
         var editor = try editor(identity("a", "K1", "K2"), identity("b", "K3"), identity("a", "K4"))
-        #expect(try editor.delete("a", accessKey: nil).count == 3)
+        #expect(try editor.delete(KeyChoice("a")).count == 3)
         #expect(try Array(gateway(editor).keys.keys) == ["K3"])
     }
 
@@ -158,20 +221,21 @@ import Testing
         var editor = try editor(
             identity("a", "K1"), identity("b", "K1", more: #""disabled": true, "#))
         #expect(editor.keys.map(\.isOn) == [false, false])
-        #expect(refusal { _ = try editor.delete("b", accessKey: nil) }.contains("contradict"))
+        #expect(refusal { _ = try editor.delete(KeyChoice("b")) }.contains("contradict"))
     }
 
     @Test func theLastKeyStays() throws {
         var editor = try editor(identity("a", "K1", "K2"))
         #expect(
-            refusal { _ = try editor.delete("a", accessKey: nil) }.contains("another key first"))
+            refusal { _ = try editor.delete(KeyChoice("a")) }.contains("another key first"))
         #expect(editor.keys.count == 2)
     }
 
     @Test(arguments: [
         ("a", "NEW", "has a key a already"), ("b", "KEY", "belongs to a"),
         ("anonymous", "NEW", "unsigned"), ("", "NEW", "1 to 128"), ("b\n", "NEW", "one line"),
-        ("b", "${X}", "without a space or ${"),
+        ("b", "a${X", "without a space or ${"), ("b", "${X}", "placeholder"),
+        ("b", "<your-key>", "placeholder"), ("b", "a,b", "comma"),
     ])
     func aCreationIsRefused(name: String, accessKey: String, reason: String) throws {
         var editor = try editor(identity("a", "KEY"))

@@ -7,7 +7,7 @@ import Testing
 /// What the gateway makes of each part of a key file.
 @Suite struct KeyFileTests {
     private static let variables = [
-        "ID": "from-env", "SECRET": "s3cr3t", "EMPTY": "", "LINE": "abc\n",
+        "ID": "from-env", "SECRET": "s3cr3t", "EMPTY": "", "LINE": "abc\n", "UNFILLED": "$(SECRET)",
     ]
     /// The Unix second of 2027-06-30T16:00:00Z.
     private static let june: Int64 = 1_814_371_200
@@ -157,20 +157,43 @@ import Testing
         #expect(file.findings.last?.kind == kind)
     }
 
-    @Test(arguments: ["$SECRET", "%SECRET%"]) func anotherStyleOfVariableIsNamed(secret: String)
-        throws
-    {
-        let file = try read(text(secret: secret))
-        #expect(file.keys["key"]?.secret == secret && file.findings.map(\.kind) == [.ineffective])
+    @Test(arguments: [
+        "$SECRET", "%SECRET%", "$(SECRET)", "{{ secret }}", "<your-key>", "${MY-SECRET}",
+        "${SECRET", "${1}", "${}", "${ID}${", "${UNFILLED}", "'hidden'", "hidden ", "",
+    ])
+    func aFlawedKeyStopsTheStartAndIsSwitchedOffByAReload(flawed: String) throws {
+        for json in [text(key: flawed), text(secret: flawed)] {
+            let error = #expect(throws: KeyRing.Invalid.self) { try read(json) }
+            #expect(error?.description.contains(#"key 1 of identity "app""#) == true)
+            #expect(error?.description.contains("hidden") == false)
+            let file = try KeyFile(json: json, for: .reload) { Self.variables[$0] }
+            #expect(file.keys.isEmpty && file.findings.map(\.kind) == [.switchedOff])
+        }
+    }
+
+    @Test func aGatewaySaysWhetherItAcceptsAKey() throws {
+        let json = text(credential: #""expiration": \#(Self.june)"#, key: "${ID}")
+        let ring = try KeyRing(json: json) { Self.variables[$0] }
+        func accepts(_ mark: String, end: Int64 = 0, at now: Int64 = 1) -> Bool {
+            ring.accepts(KeyQuestion(marks: ["other", mark], end: end), at: now)
+        }
+        for mark in [
+            KeyMark.of(name: "app"), KeyMark.of(accessKey: "from-env"),
+            KeyMark.of(accessKey: "${ID}"), KeyMark.of(accessKey: "from-env", secret: "s3cr3t"),
+        ] {
+            #expect(accepts(mark) && accepts(mark, end: Self.june - 1))
+            #expect(!accepts(mark, end: Self.june) && !accepts(mark, at: Self.june))
+        }
+        #expect(!accepts(KeyMark.of(accessKey: "app")) && !accepts(KeyMark.of(name: "anonymous")))
+        #expect(!accepts(KeyMark.of(accessKey: "from-env", secret: "other")))
+        // The key of the environment has no name that a key file could mean.
+        let question = KeyQuestion(marks: [KeyMark.of(name: "admin")])
+        #expect(!KeyRing(accessKey: "a", secret: "b").accepts(question, at: 1))
     }
 
     @Test func variablesAreFilledInAndNeverWorkAsKeys() throws {
         let file = try read(text(key: "${ID}", secret: "a${SECRET}$ID${ID}"))
         #expect(file.keys.mapValues(\.secret) == ["from-env": "as3cr3t$IDfrom-env"])
-        for secret in ["${MY-SECRET}", "${SECRET", "${1}", "${}", "${ID}${"] {
-            let file = try read(text(secret: secret))
-            #expect(file.keys.isEmpty && file.findings.map(\.kind) == [.switchedOff], "\(secret)")
-        }
         #expect(try read(text(credential: #""enabled": false"#, secret: "${UNSET}")).keys.isEmpty)
     }
 

@@ -34,7 +34,7 @@ struct ConfigTests {
                 "volume.port 8000 command line", "sync always default",
                 "master.defaultReplication 001 WEED_MASTER_DEFAULTREPLICATION",
                 "volume.port.grpc (port + 10000) default",
-                "security.file none no security.toml found: tokens and TLS are off",
+                "security.file none no security.toml found: no tokens, and no TLS between servers",
             ]), "\(shown.output)")
 
         let json = try run(words + ["-o", "json"])

@@ -99,7 +99,7 @@ struct CommandLineServerTests {
                 "-master.peers: \"b\" is not host:port; expected a comma-separated list, or none"
             ),
             ("-threads=0", "-threads=0 must be from 1 to 256"),
-            ("-ip=http://x", "-ip=http://x is not a host name or IP address"),
+            ("-ip=http://x", "-ip=http://x is not a host name or IP address: write -ip=x"),
             (
                 "-sync=sometimes",
                 "The value 'sometimes' is invalid for '-sync <sync>'. Please provide one of "
@@ -150,7 +150,7 @@ struct CommandLineServerTests {
                 "  volume server  http://10.0.0.9:8080",
                 "  address        10.0.0.9: from the ip setting",
                 "  listening on   0.0.0.0",
-                "  security       no security.toml found: tokens and TLS are off",
+                "  security       no security.toml found: no tokens, and no TLS between servers",
                 "  data           /d",
                 "  sync           none: a power failure may lose about the last 30 s of acknowledged writes",
                 "  recovery       1 volume in 12 ms",

@@ -192,7 +192,7 @@ struct CommandLineSettingsTests {
                 "  master         http://10.0.0.1:9333",
                 "  address        10.0.0.1: from the ip setting",
                 "  listening on   10.0.0.1",
-                "  security       no security.toml found: tokens and TLS are off",
+                "  security       no security.toml found: no tokens, and no TLS between servers",
                 "  master state   /m",
             ])
         let volume = try Line.read(
@@ -208,7 +208,7 @@ struct CommandLineSettingsTests {
                 "                 gRPC on port 99: 10.0.0.2:8080.99",
                 "  address        10.0.0.2: from the ip setting",
                 "  listening on   10.0.0.2",
-                "  security       no security.toml found: tokens and TLS are off",
+                "  security       no security.toml found: no tokens, and no TLS between servers",
                 "  masters        10.0.0.1:9333",
                 "  data           /v",
                 "  sync           always: acknowledged writes are on disk",

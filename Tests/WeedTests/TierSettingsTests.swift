@@ -15,6 +15,8 @@ import Testing
         ("URL", "http://h:99999/b"),
         ("SECRET_KEY", "hidden too"), ("SESSION_TOKEN", "hidden\r\nHost: other"), ("CA", "ca.pem"),
         ("FOLDER", "a/../hidden"), ("FOLDER", "hidden?"), ("IGNORE_EXPIRY", "hidden"),
+        ("SECRET_KEY", "${hidden}"), ("ACCESS_KEY", "<hidden>"), ("SECRET_KEY", "'hidden'"),
+        ("REGION", "https://hidden"), ("STORAGE_CLASS", "$hidden"),
     ]) func anErrorNamesTheSettingButNotItsValue(_ name: String, _ value: String) throws {
         let settings = try SecuritySettings(
             text: Self.complete, path: "s.toml", environment: ["WEED_TIER_\(name)": value])

@@ -60,6 +60,8 @@ package enum Confirmation {
 }
 
 extension MasterList: FlagValue {
+    package static var isList: Bool { true }
+
     /// Reads `-master`, which defaults to the masters of an installed machine if `isNeeded`.
     ///
     /// A destructive command names that default first, because the user may expect another cluster.

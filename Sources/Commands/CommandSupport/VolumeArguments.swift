@@ -14,6 +14,7 @@ package struct VolumeArguments: Sendable {
 
     /// Reads `-volumeId`; `all` is the value with which SeaweedFS's command selects every volume.
     package init(flag flags: FlagReader, all: String? = nil) {
+        flags.lists("volumeId")
         flag = flags.optional(
             "volumeId", "Volume ids or ranges, such as 3,5-7, in place of <volumes>.")
         if flag == all { flag = nil }

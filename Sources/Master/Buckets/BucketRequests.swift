@@ -64,6 +64,10 @@ struct BucketRequests {
                 reply.gateway = await GatewayRegistry(core).take(request)
             }
             return reply
+        case (.askGateways, _):
+            var reply = LeaderReply()
+            reply.keyAnswers = try GatewayRegistry(core).ask(request)
+            return reply
         case (.sample, _): return try read { try $0.sampleServers() }
         case (.locate, _): return try read { $0.locate(request.volume) }
         case (_, nil): throw BucketError(.failed, BucketName.rule)

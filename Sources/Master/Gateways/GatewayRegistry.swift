@@ -42,6 +42,7 @@ package struct GatewayRegistry: Sendable {
         var reply = GatewayReport.Reply(time: Int64(clamping: WallClock.seconds))
         reply.metricsAddress = core.configuration.metricsGateway?.url
         reply.metricsIntervalSeconds = core.configuration.metricsGateway?.intervalSeconds
+        reply.keyQuestions = core.shared.withLock { $0.leader?.keyQuestions.all(at: .now) }
         reply.upServers = core.shared.withLock { shared in
             let counts = shared.leader?.gateways.take(
                 report, from: request.gateway, hasFailedReload: request.hasFailedReload, at: .now)
@@ -63,6 +64,22 @@ package struct GatewayRegistry: Sendable {
             }
         }
         return reply
+    }
+
+    /// Opens a command's questions about keys, and returns what the gateways have answered so far.
+    func ask(_ request: LeaderRequest) throws(BucketError) -> [KeyAnswers] {
+        let details = Data(request.details.utf8)
+        guard let questions = try? JSONDecoder().decode([KeyQuestion].self, from: details) else {
+            throw BucketError(.failed, "details must be a list of questions about keys")
+        }
+        let isComplete = core.shared.withLock { shared in
+            shared.leader?.keyQuestions.ask(questions, at: .now)
+            return shared.leader?.gateways.isComplete(at: .now) ?? false
+        }
+        guard isComplete else {
+            throw BucketError(.unavailable, "the leader is new, and may not know all gateways yet")
+        }
+        return rows.map(KeyAnswers.init)
     }
 
     private func beginStoring() -> Bool {

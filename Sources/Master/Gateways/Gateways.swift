@@ -55,6 +55,8 @@ package struct Gateways: Sendable {
 
     /// How long a gateway is up after its last report.
     static let silence = Duration.seconds(20)
+    /// How long a new leader needs to hear of a gateway that the roster lacks; each reports every 5 s.
+    private static let rollCall = Duration.seconds(7)
     /// How long a gateway that is gone stays listed, unless buckets have no other.
     static let memoryMilliseconds: UInt64 = 86_400_000
     /// The most bytes of an address, and of a version.
@@ -98,6 +100,9 @@ package struct Gateways: Sendable {
         guard let report, let before = known?.report else { return nil }
         return report.counts.since(before.counts)
     }
+
+    /// Returns whether every running gateway has had the time to report in this term.
+    func isComplete(at now: Time) -> Bool { now.instant - termStart.instant >= Self.rollCall }
 
     mutating func forget(_ address: String) { processes.removeAll { $0.address == address } }
 

@@ -34,6 +34,7 @@ struct LeaderState {
     var unplacedUploads = UnplacedUploads()
     var buckets = BucketNotes()
     var gateways = Gateways(since: .now)
+    var keyQuestions = OpenQuestions()
     /// Whether a commit of the ``GatewayRoster`` is under way, so that reports queue no further ones.
     var isStoringGateways = false
     /// Whether volume ids were allocated in this term.

@@ -16,6 +16,10 @@ package struct GatewayReport: Sendable, Codable {
     package var keyDigest: UInt32 = 0
     /// The first of the key file's findings that status shows, the worst first.
     package var findings: [KeyFinding] = []
+    /// Whether it accepts a key of each ``KeyQuestion`` in the last reply; `nil` if it cannot answer.
+    package var acceptedKeys: [String: Bool]?
+    /// Whether its keys come from a file, and not from the environment.
+    package var hasKeyFile: Bool?
     /// The hash of the key with which the gateway signs its tokens, or 0 without one.
     package var tokenKeyHash: UInt32 = 0
     package var hasFailedSecurityReload = false
@@ -48,6 +52,8 @@ package struct GatewayReport: Sendable, Codable {
         /// The address of the cluster's Pushgateway, if it has one.
         package var metricsAddress: String?
         package var metricsIntervalSeconds: Int?
+        /// The questions for whose answers commands are waiting.
+        package var keyQuestions: [KeyQuestion]?
 
         package init(time: Int64) { self.time = time }
     }

@@ -8,6 +8,8 @@ package struct LeaderRequest: Sendable {
         /// Replaces a bucket's `finding`. Without a bucket, it announces a `gateway`, and returns the
         /// buckets that have findings, with a `key` that changes with each election.
         case report
+        /// Puts the ``KeyQuestion``s in `details` to the gateways, and returns their answers so far.
+        case askGateways
         /// Returns a few volume servers that are up; leaders of release 0.6 lack this.
         case sample
         /// Returns a bucket's names volume with its servers.
@@ -40,7 +42,7 @@ package struct LeaderRequest: Sendable {
     package var gateway = ""
     /// Whether the `gateway` runs on earlier keys or certificates, because its files are invalid.
     package var hasFailedReload = false
-    /// The `gateway`'s ``GatewayReport`` as JSON.
+    /// The `gateway`'s ``GatewayReport``, or the questions of `askGateways`, as JSON.
     package var details = ""
 
     package init(_ action: Action, _ bucket: BucketName? = nil, volume: VolumeID = 0) {
@@ -104,6 +106,8 @@ package struct LeaderReply: Sendable, Codable {
     package var room: Room?
     /// The response to a ``GatewayReport``, which leaders of release 0.6 lack.
     package var gateway: GatewayReport.Reply?
+    /// The response to `askGateways`, with an entry for each gateway.
+    package var keyAnswers: [KeyAnswers]?
 
     package init(volume: VolumeID = 0, servers: [String] = []) {
         self.volume = volume

@@ -8,16 +8,20 @@ import Sockets
 
 /// Tells the leader how a gateway is doing, so that status covers it like any other server.
 package final class StatusReporter: Sendable {
-    /// What the process around the gateway knows.
-    package typealias Source = @Sendable () -> (report: GatewayReport, hasFailedReload: Bool)
+    /// What the process around the gateway knows, with its answers to the leader's questions.
+    package typealias Source =
+        @Sendable ([KeyQuestion]) -> (report: GatewayReport, hasFailedReload: Bool)
 
     private struct State {
         var clockLead: Int64 = 0
         var failures: [String: String] = [:]
         var metricsGateway: MetricsGateway?
+        var questions: [KeyQuestion] = []
     }
 
-    static let interval = Duration.seconds(5)
+    private static let interval = Duration.seconds(5)
+    /// The interval while a command waits for answers.
+    private static let answeringInterval = Duration.milliseconds(250)
     /// How long a stopping gateway waits for the leader to take its last report.
     private static let farewellTimeout = Duration.seconds(1)
 
@@ -25,7 +29,8 @@ package final class StatusReporter: Sendable {
     private let cluster: ClusterLink.OnLoop
     private let source: Source
     private let logger: Logger
-    private let instance = UInt64.random(in: 1 ... .max)
+    /// The number by which the leader tells this process from others.
+    package let instance = UInt64.random(in: 1 ... .max)
     private let start = ContinuousClock.now
     private let state = Mutex(State())
 
@@ -41,6 +46,11 @@ package final class StatusReporter: Sendable {
     /// The Pushgateway that the leader has named.
     package var metricsGateway: MetricsGateway? { state.withLock { $0.metricsGateway } }
 
+    /// The time until the next report.
+    var pause: Duration {
+        state.withLock { $0.questions.isEmpty } ? Self.interval : Self.answeringInterval
+    }
+
     /// Sends a report, and measures what the next one has to say; returns `nil` without a leader.
     func report() async -> LeaderReply? {
         let before = Int64(clamping: WallClock.seconds)
@@ -48,6 +58,7 @@ package final class StatusReporter: Sendable {
         do {
             reply = try await cluster.ask(request(isStopping: false))
         } catch {
+            state.withLock { $0.questions = [] }
             // An election ends by itself, but a refusal lasts until an operator acts.
             if error.kind != .unavailable {
                 logger.warning("the leader refuses this S3 gateway: \(error)")
@@ -61,6 +72,7 @@ package final class StatusReporter: Sendable {
         state.withLock { state in
             state.clockLead = abs(lead) > ClockTrust.tolerance ? lead : 0
             state.failures = failures
+            state.questions = Array((answer.keyQuestions ?? []).prefix(KeyQuestion.limit))
             state.metricsGateway = answer.metricsAddress.flatMap {
                 MetricsGateway(address: $0, intervalSeconds: answer.metricsIntervalSeconds ?? 0)
             }
@@ -85,7 +97,7 @@ package final class StatusReporter: Sendable {
     }
 
     private func request(isStopping: Bool) -> LeaderRequest {
-        let (known, hasFailedReload) = source()
+        let (known, hasFailedReload) = source(state.withLock { $0.questions })
         var report = known
         report.instance = instance
         report.uptimeSeconds = (.now - start) / .seconds(1)

@@ -114,7 +114,7 @@ package struct Upkeep: Sendable {
             term = reply.key
             recall?.cancel()
             recall = cluster.loop.spawn { await recallFindings() }
-        } while (try? await cluster.sleep(StatusReporter.interval)) != nil
+        } while (try? await cluster.sleep(reporter.pause)) != nil
         recall?.cancel()
     }
 

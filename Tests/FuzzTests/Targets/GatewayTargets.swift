@@ -128,6 +128,11 @@ enum GatewayTargets {
     }
 
     static func keyFile(_ input: ByteInput) {
+        _ = try? Credential(accessKey: nil, secretKey: String(decoding: input.all, as: UTF8.self))
+        if var editor = try? KeyFileEditor(input.all), let name = editor.keys.first?.name {
+            _ = try? editor.disable(KeyChoice(name: name))
+            _ = try? editor.enable(KeyChoice(name: name), now: now)
+        }
         _ = try? KeyRing(json: String(decoding: input.all, as: UTF8.self)) {
             $0.count > 1 ? $0 : nil
         }

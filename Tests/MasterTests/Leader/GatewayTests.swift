@@ -110,6 +110,34 @@ import Testing
         #expect(term.states(at: 100).contains("new:1 up"))
     }
 
+    @Test func questionsAboutKeysAreBoundedAndEndWithTheirCommand() {
+        let questions = (0...KeyQuestion.limit).map { _ in KeyQuestion(marks: []) }
+        var open = OpenQuestions()
+        open.ask(questions, at: Term.time(0).instant)
+        open.ask([questions[0]], at: Term.time(2).instant)
+        #expect(open.all(at: Term.time(2).instant).count == KeyQuestion.limit)
+        #expect(open.all(at: Term.time(4).instant) == [questions[0]])
+    }
+
+    @Test func onlyAStoppedGatewayIsKnownToAcceptNoKey() {
+        var term = Term()
+        term.report("a:1", at: 0)
+        term.report("b:1", at: 0, stops: true)
+        term.report("c:1", at: 30)
+        for (term, states) in [
+            (term, [KeyAnswers.State.silent, .stopped, .unable]),
+            (term.next(at: 30), [.silent, .stopped, .silent]),
+        ] {
+            let rows = term.gateways.rows(term.roster, hasBuckets: true, at: Term.time(31))
+            #expect(rows.map { KeyAnswers($0).state } == states)
+        }
+    }
+
+    @Test func aNewLeaderWaitsForTheReportsOfUnknownGateways() {
+        let gateways = Term(at: 10).gateways
+        #expect([15, 17].map { gateways.isComplete(at: Term.time($0)) } == [false, true])
+    }
+
     @Test func theStoredFormStaysTheSame() throws {
         let file = try #require(Files.read(Repository.fixtures + "/buckets/gateways.json"))
         var term = Term(at: 1000)

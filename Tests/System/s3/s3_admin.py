@@ -3,6 +3,8 @@
 
     keys         a gateway follows `weed key`, which keeps the file's mode, link, variables and other fields
     key_file     the key file is found as the server finds it, and commands that run at once lose no key
+    revocation   a command that revokes a key fails until every gateway refuses it, and names those that do not
+    doubts       a gateway that cannot say fails such a command, and the lack of a cluster does not
     settings     quota, public reading and inherited settings, as `weed bucket set`, `create` and `info` see them
     replication  status counts a bucket by its data, and its advice brings a new replication to that data
     hints        each kind of command that takes a collection says that it was given a bucket
@@ -15,6 +17,8 @@ The binary is WEED_BINARY. The servers use free ports on loopback.
 import json
 import os
 import re
+import signal
+import subprocess
 import sys
 from pathlib import Path
 from unittest.mock import patch
@@ -57,7 +61,7 @@ def keys(lab, _):
         admin = S3(lab.gateway().port)
     admin.put("shop"), admin.put("wiki")
     lab.offline("key", "create", "shop", "-bucket=shop", "-dryRun", says="would be created")
-    for flags in [], ["-bucket="], ["-readOnly"], ["-bucket=shop", "-actions=Fly"], ["-bucket=shop", "-master=a:1"]:
+    for flags in [], ["-bucket="], ["-readOnly"], ["-bucket=shop", "-actions=Fly"], ["-bucket=shop", "-endpoint=a:1"]:
         lab.offline("key", "create", "shop", *flags, code=2)
     check(real.read_bytes() == before, "a dry run or a refusal has changed the file")
     shop, reader = lab.key(admin.port, "create", "shop", "-bucket=shop"), lab.key(admin.port, "add", "reader", "--bucket", "shop", "--read-only")
@@ -67,10 +71,14 @@ def keys(lab, _):
         check(shop.key in listing and "Write:shop" in listing and shop.secret not in listing and "SECRET" not in listing, listing)
     lab.offline("key", "rotate", "admin", code=1, says="change SECRET there")
     new_shop, new_reader = lab.key(admin.port, "rotate", "shop"), lab.key(admin.port, "rotate", "reader", "-grace=1h")
-    lab.wait("the rotation", lambda: new_shop.put("shop/a", b"b") and new_reader.get("shop/a"))
+    new_shop.put("shop/a", b"b"), new_reader.get("shop/a")
     shop.expect("InvalidAccessKeyId", "GET", "shop/a"), reader.get("shop/a")
     lab.offline("key", "delete", "shop"), lab.offline("key", "delete", "reader")
-    lab.wait("the deletion", lambda: all(one.expect("InvalidAccessKeyId", "GET", "shop/a") for one in (new_shop, reader, new_reader)))
+    for one in new_shop, reader, new_reader:
+        one.expect("InvalidAccessKeyId", "GET", "shop/a")
+    lab.offline("key", "create", "typo", "-bucket=shpo", says="no bucket shpo, but one named shop")
+    check("no bucket" not in lab.offline("key", "create", "right", "-bucket=shop,wi*"), "a bucket that exists draws a warning")
+    lab.offline("key", "delete", "typo", "-master=none"), lab.offline("key", "delete", "right", "-master=none")
     lab.offline("key", "delete", "admin", code=1, says="create another key first")
     check(real.read_bytes() == before and real.stat().st_mode & 0o777 == 0o640 and (lab.base / "s3.json").is_symlink(), "the file is not as it was")
 
@@ -91,6 +99,57 @@ def key_file(lab, _):
         with patch.dict(os.environ, variables):
             names = sorted(key["name"] for key in json.loads(lab.outcome("key", "list", "-o=json", *flags).stdout))
         check(names == [f"app{number}" for number in range(8)], f"{flags} {variables}: {names}")
+
+
+def revocation(lab, _):
+    lab.start(1), lab.keys(shop=["Admin"], wiki=["Admin"], blog=["Admin"])
+    own, copy = lab.base / "s3.json", lab.base / "copy.json"
+    copy.write_bytes(own.read_bytes())
+    first, second = lab.gateway(), lab.gateway(f"-config={copy}")
+
+    def statuses(*key):
+        return [S3(node.port, *key).send("GET", "").status for node in (first, second)]
+    told = lab.offline("key", "delete", "shop", code=1, says=f"{second.address} still accepts")
+    check(first.address not in told and statuses("shop") == [403, 200], told)
+    lab.offline("key", "delete", "shop", f"-config={copy}", says="confirmed")
+    check(statuses("shop") == [403, 403], "the deleted key works")
+    lab.offline("key", "delete", "shop", says="already deleted"), lab.offline("key", "delete", "shpo", code=1, says="no key shpo")
+
+    rotated = lab.outcome("key", "rotate", "wiki", "-o=json")
+    check(rotated.returncode == 1 and second.address in rotated.stderr, rotated.stderr)
+    copy.write_bytes(own.read_bytes())
+    again, new = lab.outcome("key", "rotate", "wiki", "-o=json"), json.loads(rotated.stdout)
+    check(again.returncode == 0 and again.stdout == rotated.stdout, f"the repetition is no check: {again.stderr}")
+    check(statuses("wiki") == [403, 403] and statuses(new["accessKey"], new["secretKey"]) == [200, 200], "the rotation is incomplete")
+
+    # The second gateway keeps its keys while its file is invalid, but not for a placeholder.
+    copy.write_text("{")
+    lab.offline("key", "disable", "blog", code=1, says=f"{second.address} still accepts the key: it cannot load")
+    copy.write_text(own.read_text().replace("admin-secret", "$(SECRET)"))
+    lab.offline("key", "disable", "blog"), lab.run("status", code=1, says="placeholder")
+    check(statuses("blog") == [403, 403] and statuses("admin", "$(SECRET)") == [403, 403], "a disabled key or a placeholder works")
+    lab.offline("key", "enable", "blog", says=f"{second.address} does not accept")
+    check(statuses("blog") == [200, 403] and not list(lab.base.glob("*.unconfirmed")), "the key is not enabled, or a record is left")
+
+
+def doubts(lab, _):
+    lab.start(1), lab.keys(**{name: ["Admin"] for name in ("shop", "wiki", "blog", "news")})
+    # A namespace of its own keeps this command from whatever has the default port.
+    alone = subprocess.run(["unshare", "-rn", lab.weed, "key", "delete", "news"], cwd=lab.base, capture_output=True, text=True, timeout=5, check=False)
+    check(alone.returncode == 0 and "no gateway was asked" in alone.stderr, alone.stderr)
+    lab.run("key delete blog", says="no gateway was asked")
+    with patch.dict(os.environ, AWS_ACCESS_KEY_ID="shop", AWS_SECRET_ACCESS_KEY="<your-secret>"):
+        lab.offline("config", "s3", code=78, says="AWS_SECRET_ACCESS_KEY has a placeholder")
+    with patch.dict(os.environ, AWS_ACCESS_KEY_ID="shop", AWS_SECRET_ACCESS_KEY="shop-secret"):
+        gateway = lab.gateway("-config=")
+    lab.wait("its report", lambda: lab.ask("/cluster/report").get("gateways"))
+    for _ in range(2):
+        lab.run("key delete shop", code=1, says=f"{gateway.address} still accepts the key: it has its key from")
+    os.kill(gateway.pid, signal.SIGSTOP)
+    lab.run("key disable wiki", code=1, says=f"{gateway.address} has not answered")
+    (forget,) = printed_commands(lab.run("key disable wiki", code=1, says=f"{gateway.address} does not report"))
+    gateway.kill(), follow(lab, forget), lab.run("key disable wiki"), lab.run("key delete shop")
+    lab.offline("key", "delete", "wiki", f"-master={LOOPBACK}:{lab.free_port()}", code=1, says="cannot be asked")
 
 
 @follows("bucket set")
@@ -204,4 +263,4 @@ def one_line(lab, _):
 
 
 if __name__ == "__main__":
-    run_scenarios("s3_admin", __doc__, [keys, key_file, settings, replication, hints, generations, one_line], Lab)
+    run_scenarios("s3_admin", __doc__, [keys, key_file, revocation, doubts, settings, replication, hints, generations, one_line], Lab)

@@ -143,8 +143,9 @@ struct GatewayHealth {
         return HealthIssue(
             .attention, "Keys in the S3 key file are switched off", reasons: reasons,
             remedy:
-                "Requests with these keys are refused. Express the limit by actions such as Read:photos/public/*, "
-                + "and remove the field. The gateway's log lists all, and it reads the file again by itself."
+                "Requests with these keys are refused. Correct each key, or express its limit by actions such as "
+                + "Read:photos/public/* and remove the field. The gateway's log lists all, and it reads "
+                + "the file again by itself."
         )
     }
 

@@ -1,3 +1,4 @@
+import CommandSupport
 import Flags
 import Model
 
@@ -129,6 +130,7 @@ struct TypedTime: FlagValue, Sendable {
         let second = Int(now / 1_000_000_000)
         var fixed: Int?
         if case .offset(let offset) = zone { fixed = offset }
+        if fixed == nil { try LocalZone.check() }
         let today = (second + (fixed ?? Moment.zone(at: second).offset)) / 86_400
         var date = CivilDate(daysSince1970: today - (daysAgo ?? 0))
         if let month, let day { date = CivilDate(year: year ?? date.year, month: month, day: day) }

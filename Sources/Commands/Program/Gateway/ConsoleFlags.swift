@@ -31,6 +31,9 @@ struct ConsoleFlags {
                 "-\(prefix)console.endpoint=\(endpoint) is not an S3 address: use a scheme and a host "
                     + "without a path, such as https://s3.example.org or http://10.0.0.1:8333")
         }
+        if !endpoint.isEmpty {
+            try HostSetting.checkHost(of: endpoint, prefix + "console.endpoint")
+        }
     }
 
     /// Returns the console of a gateway, or `nil` if it is turned off.

@@ -28,8 +28,12 @@ struct GatewayCommand: Runnable, ServerRunnable {
     }
 
     func check() throws {
-        _ = try ProcessSettings(process)
+        let common = try ProcessSettings(process)
         _ = try GatewaySettings(gateway)
+        try HostSetting.check(masters.masters, "master")
+        try common.checkMetricsPort(beside: [
+            ("port", gateway.port), ("console.port", gateway.console.port),
+        ])
     }
 
     func run() throws {

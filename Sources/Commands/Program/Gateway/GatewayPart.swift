@@ -19,6 +19,7 @@ struct GatewayPart: Sendable {
     private let server: HTTPServer
     private let console: HTTPServer?
     private let reporter: StatusReporter
+    private let keyFileUse: KeyFileUse?
     private let tasks: [Task<Void, Never>]
     /// The lines for the startup report.
     let report: [String]
@@ -43,7 +44,7 @@ struct GatewayPart: Sendable {
                 workers: settings.imageWorkers, limitsLiveResults: false, logger: logger) : nil
         let watch = SettingsWatch(settings, logger)
         let gateway = S3Gateway(
-            link, cache, keys: try watch.loadKeys(keys), options: settings.options,
+            link, cache, keys: try watch.loadKeys(keys, for: .start), options: settings.options,
             images: images, transferBytes: settings.transferBytes, logger: logger)
         let meter = RequestMeter()
         let buckets = StartBuckets(
@@ -88,12 +89,21 @@ struct GatewayPart: Sendable {
         context.metrics.watchReloads { watch.hasFailedReload }
         context.metrics.watchCertificates(of: tls)
         let reporter = StatusReporter(link.on(loop), address: address, logger: logger) {
-            (
-                GatewayReport(gateway.keyRing, process.access.control, tls, meter),
-                watch.hasFailedReload
-            )
+            questions in
+            let keys = gateway.keyRing
+            var report = GatewayReport(keys, process.access.control, tls, meter)
+            let now = Int64(clamping: WallClock.seconds)
+            report.acceptedKeys = questions.reduce(into: [:]) {
+                $0[$1.id] = keys.accepts($1, at: now)
+            }
+            report.hasKeyFile = flags.config != nil
+            return (report, watch.hasFailedReload)
         }
         self.reporter = reporter
+        keyFileUse = flags.config.map { [server] in
+            KeyFileUse(
+                of: $0, instance: reporter.instance, port: server.port, masters: masters.addresses)
+        }
         let upkeep = Upkeep(
             link.on(loop), cache, interval: .seconds(flags.sweepInterval.seconds), logger: logger)
         tasks = [
@@ -103,7 +113,7 @@ struct GatewayPart: Sendable {
             loop.spawn { await upkeep.report(through: reporter) },
             MetricsPush(part: "s3", instance: address, context).start { reporter.metricsGateway },
             watch.follow([flags.config], from: [keys]) {
-                gateway.replaceKeys(with: try watch.loadKeys($0[0]))
+                gateway.replaceKeys(with: try watch.loadKeys($0[0], for: .reload))
             },
             watch.follow([flags.certificate, flags.key], from: pair) {
                 tls.apply(try settings.tlsPolicy(certificate: $0[0], key: $0[1]))

@@ -25,6 +25,7 @@ struct GatewayFlags {
 
     init(_ flags: FlagReader, prefix: String) {
         self.prefix = prefix
+        flags.lists(prefix + "domainName", prefix + "allowedOrigins")
         func path(_ name: String, _ help: String) -> String? {
             flags.path(prefix + name, help).flatMap { $0.isEmpty ? nil : $0 }
         }
@@ -104,13 +105,20 @@ struct GatewaySettings: Sendable {
     /// Checks the flags; `directories` are those in which SeaweedFS's `weed server` would keep its filer.
     init(_ flags: GatewayFlags, directories: [String] = []) throws {
         self.flags = flags
+        let domains = try CommaList.items(flags.domains).map {
+            try HostSetting.domain($0, flags.prefix + "domainName")
+        }
+        if let bind = flags.bind { try HostSetting.checkListening(bind, flags.prefix + "ip.bind") }
         do {
             options = GatewayOptions(
-                domains: CommaList.items(flags.domains),
+                domains: domains,
                 origins: try OriginList(CommaList.items(flags.origins)),
                 dropsLeadingSlashes: flags.dropsLeadingSlashes)
         } catch {
             throw UsageError("-\(flags.prefix)allowedOrigins: \(error)")
+        }
+        for origin in CommaList.items(flags.origins) where !origin.contains("*") {
+            try HostSetting.checkHost(of: origin, flags.prefix + "allowedOrigins")
         }
         startBuckets = try StartBuckets.checked(flags.startBuckets, prefix: flags.prefix)
         imageWorkers = try ImageSettings.workers(
@@ -153,7 +161,9 @@ struct GatewaySettings: Sendable {
     }
 
     /// Returns the keys in the text of the key file, or without one, that of the environment.
-    func keys(in text: String?) throws(CommandFailure) -> KeyRing {
+    func keys(in text: String?, for occasion: KeyRing.Occasion = .start) throws(CommandFailure)
+        -> KeyRing
+    {
         guard let text else {
             guard let key = Weed.variable("AWS_ACCESS_KEY_ID"),
                 let secret = Weed.variable("AWS_SECRET_ACCESS_KEY"),
@@ -164,10 +174,17 @@ struct GatewaySettings: Sendable {
                         + "-\(flags.prefix)config=s3.json, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
                 )
             }
+            for (name, text, kind) in [
+                ("AWS_ACCESS_KEY_ID", key, SettingText.Kind.accessKey),
+                ("AWS_SECRET_ACCESS_KEY", secret, .secret),
+            ] {
+                guard let flaw = SettingText.flaw(of: text, as: kind) else { continue }
+                throw .state("the S3 gateway cannot use its key, because \(name) \(flaw)")
+            }
             return KeyRing(accessKey: key, secret: secret)
         }
         do {
-            return try KeyRing(json: text, environment: Weed.variable)
+            return try KeyRing(json: text, for: occasion, environment: Weed.variable)
         } catch {
             throw .state(
                 "\(flags.config ?? ""): \(error); `weed scaffold -config=s3` prints an example")

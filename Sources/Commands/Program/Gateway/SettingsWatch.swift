@@ -19,8 +19,9 @@ final class SettingsWatch: Sendable {
     var hasFailedReload: Bool { refused.withLock { !$0.isEmpty } }
 
     /// Returns the keys in the text of the key file, and logs what the operator should know about it.
-    func loadKeys(_ text: String?) throws(CommandFailure) -> KeyRing {
-        let keys = try settings.keys(in: text)
+    func loadKeys(_ text: String?, for occasion: KeyRing.Occasion) throws(CommandFailure) -> KeyRing
+    {
+        let keys = try settings.keys(in: text, for: occasion)
         let (warnings, others) = settings.remarks(on: keys)
         for line in warnings { logger.warning(line) }
         for line in others { logger.info(line) }

@@ -8,21 +8,21 @@ import ReplicaControl
 /// `weed key`: edits the key file of S3 gateways.
 enum KeyCommands {
     static let group = Command(
-        "key", "Create, list, rotate or delete the keys of S3 clients.",
+        "key", "Create, list, rotate, disable or delete the keys of S3 clients.",
         details: """
               weed key create shop -bucket=shop
 
             The commands edit the gateway's key file, and need no cluster. A gateway applies the \
-            change within seconds. With several gateways, copy the file to the others.
+            change within seconds. With several gateways, copy the file to the others. `rotate`, \
+            `disable` and `delete` exit with 1 while a gateway may still accept the old key.
             """,
         commands: [
             KeyCreateCommand.command, KeyListCommand.command, KeyRotateCommand.command,
-            KeyDeleteCommand.command,
+            KeyDisableCommand.command, KeyEnableCommand.command, KeyDeleteCommand.command,
         ],
         absent: [
             "allow": editAdvice, "deny": editAdvice, "edit": editAdvice, "grant": editAdvice,
             "set": editAdvice, "update": editAdvice,
-            "disable": #"use `weed key delete`, or add "disabled": true in the key file"#,
         ]
     ).accepting([
         "add": KeyCreateCommand.command, "new": KeyCreateCommand.command,
@@ -37,11 +37,48 @@ enum KeyCommands {
 
     static var now: Int64 { Int64(clamping: WallClock.seconds) }
 
-    /// Reads `-accessKey`, which chooses among the keys of one name.
-    static func choice(_ flags: FlagReader) -> String? {
+    /// Reads the argument and the flags that choose keys; call this after reading all other flags.
+    static func choice(_ flags: FlagReader, _ help: String = "The key's name, or its access key.")
+        -> KeyChoice
+    {
         flags.accept("access-key", for: "accessKey")
-        return flags.commandLineOnly {
-            $0.optional("accessKey", "Only the key with this access key, if the name has several.")
+        let name: String? = flags.commandLineOnly {
+            $0.optional("name", "The keys of this name, in place of <name>.")
+        }
+        let accessKey: String? = flags.commandLineOnly {
+            $0.optional("accessKey", "Only the key with this access key; <name> is then optional.")
+        }
+        return KeyChoice(flags.optionalArgument("name", help), name: name, accessKey: accessKey)
+    }
+
+    /// Throws unless a command line names keys, and does so only once.
+    static func check(_ choice: KeyChoice, isRequired: Bool = true) throws {
+        guard choice.word == nil || choice.name == nil else {
+            throw UsageError("give either <name> or -name")
+        }
+        guard !isRequired || !choice.isEmpty else {
+            throw UsageError("Missing expected argument '<name>'")
+        }
+    }
+
+    /// What the help of each command that revokes keys ends with.
+    static let waitHelp = """
+        The command waits up to \(GatewayWait.timeout.components.seconds) s for all gateways, and exits \
+        with 1 and their names if some may still accept the key. Run it again to check again.
+        """
+
+    /// Prints what has become of some keys.
+    static func report(
+        _ keys: [RevokedKey], _ status: String, as format: OutputFormat, in path: String,
+        line: (String) -> String
+    ) {
+        format.print(keys.map { Terminal.line(line($0.title)) }.joined(separator: "\n")) { json in
+            json.field("name", keys[0].name)
+            json.array("accessKeys") { list in
+                for accessKey in keys.compactMap(\.accessKey) { list.value(accessKey) }
+            }
+            json.field("status", status)
+            json.field("file", path)
         }
     }
 
@@ -81,9 +118,13 @@ enum KeyCommands {
     }
 }
 
-extension ListedKey {
+extension RevokedKey {
     /// The name with the access key, for messages.
     var title: String { "key \(name.shellWord)" + (accessKey.map { " (\($0))" } ?? "") }
+}
+
+extension ListedKey {
+    var title: String { RevokedKey(self).title }
 
     /// Writes the fields of the key's JSON object.
     func write(to json: inout JSONWriter) {

@@ -1,6 +1,7 @@
 import CommandSupport
 import Flags
 import Gateway
+import Log
 import Model
 import Platform
 
@@ -18,6 +19,7 @@ struct KeyCreateCommand: Previewable {
             """, DryRun.option(KeyCreateCommand.init))
 
     private let file: KeyFileAccess
+    private let cluster: KeyCluster
     private let format: OutputFormat
     private let buckets, named: [String]
     private let prefix, accessKey, secretKey: String?
@@ -57,6 +59,7 @@ struct KeyCreateCommand: Previewable {
             $0.optional("secretKey", "A secret key that clients already have. Default: a new one.")
         }
         file = KeyFileAccess(flags)
+        cluster = KeyCluster(flags)
         format = OutputFormat(flags)
         name = flags.argument("name", "The key's name, such as that of its application.")
     }
@@ -94,8 +97,8 @@ struct KeyCreateCommand: Previewable {
     }
 
     private func create(_ secret: Credential, in path: String, isDryRun: Bool) throws -> ListedKey {
-        try KeyFileAccess.change(path, mayBeNew: true, isDryRun: isDryRun) {
-            try $0.create(
+        try KeyFileAccess.change(path, mayBeNew: true, isDryRun: isDryRun) { editor, _ in
+            try editor.create(
                 name, secret, actions(),
                 expiresAt: lifetime.map { KeyCommands.now + Int64($0.seconds) })
         }
@@ -127,5 +130,8 @@ struct KeyCreateCommand: Previewable {
             notes += ServiceUser()?.warnings(about: [path]) ?? []
         }
         KeyCommands.hand(secret, of: key, in: path, as: format, notes: notes)
+        for line in MissingBuckets.warnings(for: key, in: path, cluster) {
+            Terminal.error("weed: \(line)", .warning)
+        }
     }
 }

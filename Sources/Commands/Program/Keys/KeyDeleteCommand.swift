@@ -1,9 +1,9 @@
+import ClusterClient
 import CommandSupport
 import Flags
 import Gateway
 import Glibc
 import Model
-import ReplicaControl
 
 /// `weed key delete`: removes the keys of a name, or one key.
 struct KeyDeleteCommand: Previewable {
@@ -12,56 +12,81 @@ struct KeyDeleteCommand: Previewable {
         details: """
               weed key delete shop
 
-            A name stands for all its keys, and an access key for that one alone.
+            A name stands for all its keys, and an access key for that one alone. \
+            \(KeyCommands.waitHelp)
             """, DryRun.option(KeyDeleteCommand.init))
 
     private let file: KeyFileAccess
     private let format: OutputFormat
     private let isConfirmed: Bool
-    private let accessKey: String?
-    private let name: String
+    private let cluster: KeyCluster
+    private let choice: KeyChoice
 
     init(_ flags: FlagReader) {
-        accessKey = KeyCommands.choice(flags)
         flags.accept("force", for: "yes")
         isConfirmed = flags.isOn("yes", "Do not ask for confirmation on a terminal.")
         file = KeyFileAccess(flags)
+        cluster = KeyCluster(flags)
         format = OutputFormat(flags)
-        name = flags.argument("name", "The key's name, or its access key.")
+        choice = KeyCommands.choice(flags)
     }
 
-    private func delete(in path: String, isDryRun: Bool) throws -> [ListedKey] {
-        try KeyFileAccess.change(path, mayBeNew: false, isDryRun: isDryRun) {
-            try $0.delete(name, accessKey: accessKey)
+    func check() throws { try KeyCommands.check(choice) }
+
+    /// Returns the keys that were in the file; there are none if an earlier run has deleted them.
+    private func delete(in path: String, isDryRun: Bool) throws -> ([RevokedKey], Revocation) {
+        var deleted: [RevokedKey] = []
+        let revocation = try Revocation(choice, in: path, isDryRun: isDryRun) { editor, _ in
+            if editor.keys.contains(where: { choice.fits(name: $0.name, accessKey: $0.accessKey) })
+            {
+                deleted = try editor.delete(choice).map(RevokedKey.init)
+            }
+            return deleted
         }
+        return (deleted, revocation)
+    }
+
+    private func absence(from path: String) -> String {
+        Terminal.line("\(path): it has no key \(choice)")
     }
 
     func preview(_ preview: Preview) throws {
         let path = try file.path()
-        for key in try delete(in: path, isDryRun: true) {
-            preview.add(key.title) { "would be deleted from \(path)" }
-        }
+        let (deleted, revocation) = try delete(in: path, isDryRun: true)
+        guard !revocation.keys.isEmpty else { throw CommandFailure(absence(from: path)) }
+        for key in deleted { preview.add(key.title) { "would be deleted from \(path)" } }
     }
 
     func run() throws {
         let path = try file.path()
         // A script that revokes a key must not leave it working for lack of -yes.
-        if !isConfirmed, isatty(STDIN_FILENO) == 1, Terminal.errorIsTerminal {
-            let titles = try delete(in: path, isDryRun: true).map(\.title)
+        if !isConfirmed, isatty(STDIN_FILENO) == 1, Terminal.errorIsTerminal,
+            case let titles = try delete(in: path, isDryRun: true).0.map(\.title), !titles.isEmpty
+        {
             try Confirmation.ask(
                 Terminal.line("\(path): \(titles.listed())"), to: "delete permanently",
                 isGiven: false)
         }
-        let keys = try delete(in: path, isDryRun: false)
-        format.print(
-            keys.map { Terminal.line("deleted \($0.title) from \(path)") }.joined(separator: "\n")
-        ) { json in
-            json.field("name", keys[0].name)
-            json.array("accessKeys") { list in
-                for accessKey in keys.compactMap(\.accessKey) { list.value(accessKey) }
-            }
-            json.field("status", "deleted")
-            json.field("file", path)
+        let (deleted, revocation) = try delete(in: path, isDryRun: false)
+        guard !revocation.keys.isEmpty else { try refuseAbsentKey(in: path) }
+        KeyCommands.report(
+            deleted.isEmpty ? revocation.keys : deleted, "deleted", as: format, in: path
+        ) {
+            deleted.isEmpty
+                ? "\($0) was already deleted from \(path)" : "deleted \($0) from \(path)"
         }
+        try revocation.confirm(with: cluster)
+    }
+
+    /// Fails, because the word may be misspelt, but first looks for the key at the gateways.
+    private func refuseAbsentKey(in path: String) throws -> Never {
+        let name = choice.accessKey == nil ? choice.word ?? choice.name : nil
+        let key = RevokedKey(name: name ?? "", accessKey: choice.accessKey ?? choice.word)
+        let inquiry = KeyInquiry(revoked: [key], names: [name].compactMap(\.self))
+        let findings = try GatewayWait(inquiry: inquiry, cluster: cluster, path: path).findings()
+        let lines = findings.failures.map { "\n  " + Terminal.line($0) }.joined()
+        let isRefused = lines.isEmpty && !findings.confirmed.isEmpty
+        throw CommandFailure(
+            absence(from: path) + (isRefused ? ", and no gateway accepts one" : lines))
     }
 }

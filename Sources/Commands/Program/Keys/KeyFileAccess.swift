@@ -8,6 +8,9 @@ import Platform
 
 /// Finds a gateway's key file, and replaces it atomically.
 struct KeyFileAccess {
+    /// The key file behind any links, and its directory.
+    typealias Place = (file: String, directory: String)
+
     private static let flag = "s3.config"
     /// The file that `weed scaffold -config=s3` writes.
     private static let usualName = "s3.json"
@@ -26,7 +29,7 @@ struct KeyFileAccess {
             "The key file. Default: that of the service in /etc/weed, else ./\(Self.usualName).")
         hasOptions = flags.optionsPath != nil
         flags.redirect(
-            ["master", "server", "endpoint"],
+            ["endpoint"],
             "keys are only in the gateway's key file, so run this on its machine, with -config=<file>"
         )
     }
@@ -77,32 +80,54 @@ struct KeyFileAccess {
     /// Applies `edit` to the file, while no other command can; a dry run only checks that it could.
     static func change<Value>(
         _ path: String, mayBeNew: Bool, isDryRun: Bool,
-        _ edit: (inout KeyFileEditor) throws -> Value
+        _ edit: (inout KeyFileEditor, Place) throws -> Value
     ) throws -> Value {
-        let (target, directory) = try place(of: path)
-        let held = try isDryRun ? nil : lock(directory)
+        let place = try place(of: path)
+        let held = try isDryRun ? nil : lock(place.directory)
         defer { withExtendedLifetime(held) {} }
         var editor = try read(path, mayBeNew: mayBeNew)
-        let result = try naming(path) { try edit(&editor) }
+        let before = editor.bytes
+        let result = try naming(path) { try edit(&editor, place) }
         guard editor.bytes.count <= sizeLimit else {
             throw CommandFailure("\(path) would exceed the 16 MiB that a gateway reads")
         }
-        if isDryRun { return result }
-        // Nobody else may read the new file before it has the old one's mode, so no leftover is reused.
-        umask(0o077)
-        try? PosixDisk().remove(target + ".tmp")
-        do throws(DiskError) {
-            try PosixDisk().replaceFile(target, in: directory, with: editor.bytes)
-        } catch {
-            try? PosixDisk().remove(target + ".tmp")
-            let advice = error.code == EBUSY ? "; mount its directory instead of the file" : ""
-            throw CommandFailure("cannot replace \(path): \(error)\(advice)")
+        guard editor.bytes != before else { return result }
+        var status = stat()
+        if unsafe lstat(place.file, &status) == 0, status.st_nlink > 1 {
+            Terminal.error("weed: warning: the other hard links of \(path) keep the old keys")
         }
+        if !isDryRun { try replace(place.file, in: place.directory, with: editor.bytes) }
         return result
     }
 
+    /// Runs `body` while no other command can change the file.
+    static func holdingLock(of path: String, _ body: (Place) throws -> Void) throws {
+        let place = try place(of: path)
+        try withExtendedLifetime(lock(place.directory)) { try body(place) }
+    }
+
+    /// Replaces a file and keeps its access rights; a new one is readable only by its owner.
+    static func replace(_ file: String, in directory: String, with bytes: [UInt8]) throws {
+        // Nobody else may open the new file before it has the old one's rights. So no leftover is
+        // reused, and the mode is set at the creation, because a default ACL overrides the umask.
+        let temporary = file + ".tmp"
+        try? PosixDisk().remove(temporary)
+        do throws(DiskError) {
+            let descriptor = unsafe open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
+            guard descriptor >= 0 else {
+                throw DiskError(call: "open", path: temporary, code: errno)
+            }
+            close(descriptor)
+            try PosixDisk().replaceFile(file, in: directory, with: bytes)
+        } catch {
+            try? PosixDisk().remove(temporary)
+            let advice = error.code == EBUSY ? "; mount its directory instead of the file" : ""
+            throw CommandFailure("cannot replace \(file): \(error)\(advice)")
+        }
+    }
+
     /// Returns the file behind any links, or throws if its replacement would not serve the gateway.
-    private static func place(of path: String) throws -> (file: String, directory: String) {
+    private static func place(of path: String) throws -> Place {
         var file = path
         var status = stat()
         if unsafe lstat(path, &status) == 0 {
@@ -116,9 +141,6 @@ struct KeyFileAccess {
             guard FileOwner(of: file)?.isAssignable != false else {
                 throw CommandFailure(
                     "\(path) belongs to another user: run this as its owner, or as root")
-            }
-            if status.st_nlink > 1 {
-                Terminal.error("weed: warning: the other hard links of \(path) keep the old keys")
             }
         }
         try OutputPath.checkWritable(file: file)

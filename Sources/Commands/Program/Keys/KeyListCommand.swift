@@ -16,19 +16,25 @@ struct KeyListCommand: Runnable {
 
     private let file: KeyFileAccess
     private let format: OutputFormat
-    private let name: String?
+    private let choice: KeyChoice
 
     init(_ flags: FlagReader) {
         file = KeyFileAccess(flags)
         format = OutputFormat(flags)
-        name = flags.optionalArgument("name", "Only the keys of this name, or this access key.")
+        flags.redirect(
+            ["master", "server"],
+            "keys are only in the gateway's key file, so run this on its machine, with -config=<file>"
+        )
+        choice = KeyCommands.choice(flags, "Only the keys of this name, or this access key.")
     }
+
+    func check() throws { try KeyCommands.check(choice, isRequired: false) }
 
     func run() throws {
         let path = try file.path()
         let editor = try KeyFileAccess.read(path)
         let keys = try KeyFileAccess.naming(path) {
-            try name.map { try editor.keys(of: $0) } ?? editor.keys
+            try choice.isEmpty ? editor.keys : editor.keys(of: choice)
         }
         guard format == .text else {
             var json = JSONWriter(pretty: true)

@@ -354,6 +354,8 @@ struct NodeName: RequiredFlagValue, CustomStringConvertible {
 
 /// A comma-separated list of Raft node ids as a flag value.
 struct NodeNames: RequiredFlagValue {
+    static let isList = true
+
     let ids: [NodeID]
 
     init() { ids = [] }

@@ -14,13 +14,11 @@ struct AdvertisedAddress: Sendable, Equatable {
     static func choose(flag: String?, bind: String? = nil) throws -> AdvertisedAddress {
         // A wildcard address cannot be advertised, because clients cannot connect to it.
         if let flag, !["0.0.0.0", "::"].contains(flag) {
-            guard isHost(flag) else {
-                throw UsageError("-ip=\(flag) is not a host name or IP address")
-            }
+            try HostSetting.check(flag, "ip")
             return AdvertisedAddress(host: flag, reason: "from the ip setting")
         }
         // A server bound to a specific address is reachable only there.
-        if let bind, isHost(bind), !["0.0.0.0", "::"].contains(bind) {
+        if let bind, HostSetting.isHost(bind), !["0.0.0.0", "::"].contains(bind) {
             return AdvertisedAddress(
                 host: bind, reason: "from the ip.bind setting; override with -ip=<host>")
         }
@@ -38,15 +36,5 @@ struct AdvertisedAddress: Sendable, Equatable {
     static func bare(_ host: String) -> String {
         guard host.hasPrefix("["), host.hasSuffix("]"), host.contains(":") else { return host }
         return String(host.dropFirst().dropLast())
-    }
-
-    /// Returns whether the text is a valid IP address or a plausible host name.
-    private static func isHost(_ text: String) -> Bool {
-        guard !text.isEmpty, text.utf8.count <= 253,
-            text.utf8.allSatisfy({ $0 > 0x20 && $0 < 0x7f && $0 != 0x2f && $0 != 0x25 })
-        else { return false }
-        let isNumber =
-            text.contains(":") || text.utf8.allSatisfy { $0 == 0x2e || ($0 >= 0x30 && $0 <= 0x39) }
-        return !isNumber || IPAddress(text) != nil
     }
 }

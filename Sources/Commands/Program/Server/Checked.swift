@@ -34,6 +34,24 @@ enum Checked {
         return http + 10_000
     }
 
+    /// Validates a name or an address, which may be empty.
+    @discardableResult
+    static func name(_ text: String, _ flag: String) throws(UsageError) -> String {
+        guard !text.isEmpty, let flaw = SettingText.flaw(of: text, as: .name) else { return text }
+        throw UsageError("-\(flag)=\(text.shellWord) \(flaw)")
+    }
+
+    /// Splits a flag that has one value or one for each directory, so that none can be left out.
+    static func perDirectory(_ text: String, _ flag: String, _ directories: Int, example: String)
+        throws -> [String]
+    {
+        let items = CommaList.items(text)
+        guard directories > 1, items.count == 1, text.contains(",") else { return items }
+        throw UsageError(
+            "-\(flag)=\(text.shellWord) has an empty item: give one value, or one per directory, "
+                + "as in \(example)")
+    }
+
     /// Validates a public URL and strips its trailing slashes; returns `nil` for an empty string.
     static func publicURL(_ text: String, _ flag: String) throws -> String? {
         guard !text.isEmpty else { return nil }
@@ -41,6 +59,11 @@ enum Checked {
             throw UsageError(
                 "-\(flag)=\(text) is not a valid public address: use files.example.org:8080 or "
                     + "https://files.example.org/weed01")
+        }
+        try name(text, flag)
+        // A path alone is relative to the host that redirects the client.
+        if !text.hasPrefix("/") || text.hasPrefix("//") {
+            try HostSetting.checkHost(of: text, flag)
         }
         return String(text.reversed().drop { $0 == "/" }.reversed())
     }
@@ -78,6 +101,7 @@ enum Checked {
                             + "list, or none"
                     )
                 }
+                try HostSetting.checkHost(of: master.http, flag)
                 return master.http
             })
     }

@@ -37,7 +37,11 @@ struct MasterCommand: Runnable, ServerRunnable {
     func settings() throws -> (ProcessSettings, MasterSettings) {
         let process = try ProcessSettings(process)
         let directory = master.dir ?? PosixDisk.temporaryDirectory
-        return (process, try MasterSettings(master, process, directory: directory))
+        let settings = try MasterSettings(master, process, directory: directory)
+        try process.checkMetricsPort(beside: [
+            ("port", settings.ports.http), ("port.grpc", settings.ports.grpc),
+        ])
+        return (process, settings)
     }
 
     func run() throws {

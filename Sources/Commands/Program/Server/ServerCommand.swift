@@ -35,11 +35,18 @@ struct ServerCommand: Runnable, ServerRunnable {
         flags.section("Master flags")
         master = MasterFlags(flags, prefix: "master.")
         flags.section("Volume server flags")
-        volume = VolumeFlags(flags, prefix: "volume.")
+        if isEachDisk { flags.lists("volume.publicUrl") }
+        volume = VolumeFlags(flags, prefix: "volume.", store)
         flags.section("S3 gateway flags")
         let hasGateway = flags.isOn("s3", "Also start an S3 gateway.")
         let gateway = GatewayFlags(flags, prefix: "s3.")
         gatewayFlags = hasGateway ? gateway : nil
+        // The environment and the options file may also be those of a separate `weed s3`.
+        if !hasGateway, !flags.isSet("s3"),
+            let idle = flags.commandLineFlags.filter({ $0.hasPrefix("s3.") }).min()
+        {
+            flags.warn("-\(idle) has no effect without -s3")
+        }
         flags.takeForeignParts()
     }
 

@@ -1,4 +1,5 @@
 import Cluster
+import CommandSupport
 import Flags
 import Master
 import Volume
@@ -22,6 +23,7 @@ struct ProcessFlags {
     let optionsPath: String?
 
     init(_ flags: FlagReader) {
+        flags.lists("whiteList", "trustedProxies")
         ip = flags.optional(
             "ip",
             """
@@ -176,6 +178,7 @@ struct MasterFlags {
         garbageThreshold = flags.value(
             prefix + "garbageThreshold", or: isPart ? "garbageThreshold" : nil, default: 0.3,
             "Garbage ratio, 0 to 1, above which a volume is vacuumed.")
+        flags.lists(prefix + "peers")
         peers = flags.value(
             prefix + "peers", default: "",
             """
@@ -279,8 +282,14 @@ struct VolumeFlags {
         directory. Default: 1% plus the room to delete files and vacuum.
         """
 
-    init(_ flags: FlagReader, prefix: String) {
+    init(_ flags: FlagReader, prefix: String, _ store: StoreFlags) {
         self.prefix = prefix
+        // These flags have an item for each directory, so with one directory they are no lists.
+        if CommaList.items(store.dir ?? "").count > 1 {
+            for name in ["max", "disk", "minFreeSpace", "minFreeSpacePercent"] {
+                flags.lists(prefix + name)
+            }
+        }
         let isPart = !prefix.isEmpty
         let whose = isPart ? "The volume server's" : "The"
         port = flags.value(

@@ -33,6 +33,10 @@ struct ProcessSettings: Sendable {
     init(_ flags: ProcessFlags) throws {
         let ip = flags.ip.map(AdvertisedAddress.bare)
         let listen = flags.bind.map(AdvertisedAddress.bare)
+        if let listen { try HostSetting.checkListening(listen, "ip.bind") }
+        if let host = flags.metricsIP {
+            try HostSetting.checkListening(AdvertisedAddress.bare(host), "metricsIp")
+        }
         address = try AdvertisedAddress.choose(flag: ip, bind: listen)
         isAddressGiven = flags.ip != nil
         // If neither `-ip.bind` nor `-ip` is set, listen on all addresses, so that localhost works
@@ -55,6 +59,12 @@ struct ProcessSettings: Sendable {
         guard (1...Processors.threadLimit).contains(threads) else {
             throw UsageError("-threads=\(threads) must be from 1 to \(Processors.threadLimit)")
         }
+    }
+
+    /// Throws if the metrics would be served on one of the server's other ports.
+    func checkMetricsPort(beside ports: [(flag: String, port: Int)]) throws {
+        guard metrics.host == bind else { return }
+        for port in ports { try Checked.distinct([port, ("metricsPort", metrics.port)]) }
     }
 }
 
@@ -168,6 +178,7 @@ struct MasterSettings: Sendable {
                         + "push gateway: use [http[s]://]host[:port][/path]"
                 )
             }
+            try HostSetting.checkHost(of: flags.metricsAddress, "\(prefix)metrics.address")
         }
         raft = try RaftSettings(flags.raft)
         peers = try Checked.peers(flags.peers, "\(prefix)peers")
@@ -245,7 +256,7 @@ struct VolumeSettings: Sendable {
             readOnly: Checked.port(flags.publicPort, "\(prefix)port.public"))
         try Checked.distinct(ports.named(prefix: prefix))
         publicURL = try Checked.publicURL(flags.publicURL ?? "", "\(prefix)publicUrl")
-        id = flags.id.flatMap { $0.isEmpty ? nil : $0 }
+        id = try flags.id.flatMap { $0.isEmpty ? nil : try Checked.name($0, "\(prefix)id") }
         fileSizeLimit = min(
             try Checked.megabytes(flags.fileSizeLimitMB, "\(prefix)fileSizeLimitMB"),
             Checked.fileSizeLimit)
@@ -266,9 +277,10 @@ struct VolumeSettings: Sendable {
             throw UsageError("-\(prefix)offsetBytes must be 4 or 5, or 0 to ask the cluster")
         }
         sync = store.sync
-        dataCenter = store.dataCenter
-        rack = store.rack
-        hostID = store.hostID
+        dataCenter = try Checked.name(store.dataCenter, "dataCenter")
+        rack = try Checked.name(store.rack, "rack")
+        hostID = try Checked.name(store.hostID, "hostId")
+        try HostSetting.check(masters.masters, "master")
         self.masters = masters
         preStopSeconds = try Checked.seconds(
             flags.preStopSeconds, "\(prefix)preStopSeconds", 0...3600)
@@ -298,8 +310,11 @@ struct VolumeSettings: Sendable {
                 "-dir lists a directory twice: \(paths.joined(separator: ","))")
         }
         let asNeeded = [StoreConfiguration.Directory.asNeeded]
+        let counts = try flags.max.map {
+            try Checked.perDirectory($0, "\(flags.prefix)max", paths.count, example: "100,0")
+        }
         let limits =
-            try flags.max.map(CommaList.items)?.map { text in
+            try counts?.map { text in
                 guard let value = Int(text), (0...1_000_000).contains(value) else {
                     throw UsageError(
                         "-\(flags.prefix)max: \"\(text)\" is not a number of volumes, 0 or more")
@@ -307,7 +322,9 @@ struct VolumeSettings: Sendable {
                 return value
             } ?? asNeeded
         try Checked.count(limits.count, "\(flags.prefix)max", paths.count)
-        let types = CommaList.items(flags.disk)
+        let types = try Checked.perDirectory(
+            flags.disk, "\(flags.prefix)disk", paths.count, example: "hdd,ssd"
+        ).map { try Checked.name($0, "\(flags.prefix)disk") }
         if !types.isEmpty { try Checked.count(types.count, "\(flags.prefix)disk", paths.count) }
         return paths.enumerated().map { index, path in
             Directory(

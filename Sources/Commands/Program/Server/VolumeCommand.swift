@@ -38,7 +38,7 @@ struct VolumeCommand: Runnable, ServerRunnable {
         masters = flags.value(
             "master", or: "mserver", default: .standard,
             "Comma-separated host:port of the masters.")
-        volume = VolumeFlags(flags, prefix: "")
+        volume = VolumeFlags(flags, prefix: "", store)
         invocation = Invocation(flags)
     }
 
@@ -71,7 +71,9 @@ struct VolumeCommand: Runnable, ServerRunnable {
     /// Validates the flags.
     func settings() throws -> (ProcessSettings, VolumeSettings) {
         let process = try ProcessSettings(process)
-        return (process, try VolumeSettings(volume, store, masters: masters))
+        let settings = try VolumeSettings(volume, store, masters: masters)
+        try process.checkMetricsPort(beside: settings.ports.named(prefix: ""))
+        return (process, settings)
     }
 
     func run() throws {

@@ -66,7 +66,8 @@ enum SecurityFile {
         let hasVariables = settings.variables.contains(where: SecuritySettings.isVariable)
         guard let path = settings.path else {
             return "no security.toml found: "
-                + (hasVariables ? "only WEED_* variables apply" : "tokens and TLS are off")
+                + (hasVariables
+                    ? "only WEED_* variables apply" : "no tokens, and no TLS between servers")
         }
         return PathText.shown(path) + (hasVariables ? ", and WEED_* variables" : "")
     }

@@ -1,6 +1,7 @@
 import FoundationEssentials
 import ClusterClient
 import CommandSupport
+import Flags
 import Model
 import S3Client
 import Security
@@ -23,18 +24,22 @@ enum TierSettings {
         guard names.contains(where: { settings[$0] != nil }) else { return nil }
         /// Returns a setting without surrounding white space, and throws unless it is one word of
         /// ASCII.
-        func word(_ name: String) throws(SecurityError) -> String? {
+        func word(_ name: String, as kind: SettingText.Kind = .name) throws(SecurityError)
+            -> String?
+        {
             // A variable that was filled from a file often ends in a line break.
-            guard let words = settings[name]?.split(whereSeparator: \.isWhitespace) else {
-                return nil
-            }
-            guard words.count == 1, words[0].utf8.allSatisfy({ (0x21..<0x7f).contains($0) }) else {
+            guard let word = settings[name].map({ String($0.trimming(while: \.isWhitespace)) })
+            else { return nil }
+            try settings.check(word, of: name, as: kind)
+            guard word.utf8.allSatisfy({ (0x21..<0x7f).contains($0) }) else {
                 throw settings.error(name, "must consist of ASCII characters, without blanks")
             }
-            return String(words[0])
+            return word
         }
-        func required(_ name: String) throws(SecurityError) -> String {
-            guard let value = try word(name) else {
+        func required(_ name: String, as kind: SettingText.Kind = .name) throws(SecurityError)
+            -> String
+        {
+            guard let value = try word(name, as: kind) else {
                 throw settings.error(
                     name, "is missing: [tier] needs url, access_key and secret_key")
             }
@@ -47,9 +52,15 @@ enum TierSettings {
                     + "a folder belongs in tier.folder"
             )
         }
+        let region = try word("tier.region") ?? "us-east-1"
+        // Either character would end the region in the header of a signed request.
+        guard !region.contains("/"), !region.contains(",") else {
+            throw settings.error("tier.region", "must be a region's name, such as eu-central-1")
+        }
         let signer = try Signer(
-            region: word("tier.region") ?? "us-east-1", accessKey: required("tier.access_key"),
-            secretKey: required("tier.secret_key"), sessionToken: word("tier.session_token"))
+            region: region, accessKey: required("tier.access_key", as: .accessKey),
+            secretKey: required("tier.secret_key", as: .secret),
+            sessionToken: word("tier.session_token", as: .secret))
         let storageClass = try word("tier.storage_class")
         let folders = try word("tier.folder")?.split(separator: "/" as Character) ?? []
         guard folders.joined(separator: "/").count <= folderLimit,

@@ -113,6 +113,7 @@ struct ExportCommand: Previewable {
         }
         guard masters != nil || node == nil else { throw UsageError("-node requires -master") }
         guard limit >= 0 else { throw UsageError("-limit must be 0 (no limit) or more") }
+        if !newer.isEmpty { try LocalZone.check() }
         guard newer.isEmpty || ExportTime.parse(newer) != nil else {
             throw UsageError("-newer=\(newer) is not a time such as 2006-01-02T15:04:05")
         }

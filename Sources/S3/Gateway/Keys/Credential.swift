@@ -1,3 +1,4 @@
+import Flags
 import Model
 
 /// A new access key with its secret.
@@ -10,22 +11,26 @@ package struct Credential: Sendable {
 
     /// Takes the parts that clients already have, and makes the others at random.
     package init(accessKey: String?, secretKey: String?) throws(KeyRing.Invalid) {
-        func isUsable(_ text: String, _ lengths: ClosedRange<Int>) -> Bool {
-            lengths.contains(text.utf8.count) && text.utf8.allSatisfy { (0x21..<0x7F).contains($0) }
-                && !text.contains("${")
-        }
-        // A comma would end the access key in the header of a signed request.
-        guard accessKey.map({ isUsable($0, Self.lengths) && !$0.contains(",") }) ?? true,
-            secretKey.map({ isUsable($0, Self.secretLengths) }) ?? true
-        else {
-            throw KeyRing.Invalid(
-                "an access key has \(Self.lengths.lowerBound) and a secret key "
-                    + "\(Self.secretLengths.lowerBound) to \(Self.lengths.upperBound) ASCII "
-                    + "characters, without a space or ${; an access key has no comma either")
-        }
+        try Self.check(accessKey, "the access key", as: .accessKey, Self.lengths)
+        try Self.check(secretKey, "the secret key", as: .secret, Self.secretLengths)
         let fresh = Credential()
         self.accessKey = accessKey ?? fresh.accessKey
         self.secretKey = secretKey ?? fresh.secretKey
+    }
+
+    /// Throws for a flaw, and for a text that some clients or the key file could not hold.
+    private static func check(
+        _ text: String?, _ subject: String, as kind: SettingText.Kind, _ lengths: ClosedRange<Int>
+    ) throws(KeyRing.Invalid) {
+        guard let text else { return }
+        if let flaw = SettingText.flaw(of: text, as: kind) { throw .init("\(subject) \(flaw)") }
+        guard lengths.contains(text.utf8.count), !text.contains("${"),
+            text.utf8.allSatisfy({ (0x21..<0x7F).contains($0) })
+        else {
+            throw .init(
+                "\(subject) must have \(lengths.lowerBound) to \(lengths.upperBound) ASCII "
+                    + "characters, without a space or ${")
+        }
     }
 
     /// Creates a random key.

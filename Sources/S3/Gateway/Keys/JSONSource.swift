@@ -123,7 +123,7 @@ struct JSONSource {
         self[end..<end] = addition
     }
 
-    /// Removes one of several items of a list, with one comma.
+    /// Removes one of several items or fields, with one comma.
     mutating func remove(_ index: Int, from list: Node) {
         let items = parts(of: list)
         if index > 0 {

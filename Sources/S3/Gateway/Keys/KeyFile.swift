@@ -1,4 +1,5 @@
 import BucketMessages
+import Flags
 import HTTPServer
 import Model
 
@@ -15,6 +16,8 @@ struct KeyFile {
     struct Key {
         let secret: String
         let identity: Identity
+        /// The access key with its variables; `nil` for a key that is from no file.
+        var writtenAccessKey: String?
     }
 
     /// What the further fields of an identity or credential make of it.
@@ -27,6 +30,7 @@ struct KeyFile {
     private(set) var keys: [String: Key] = [:]
     private(set) var anonymous = Identity.nobody
     private(set) var findings: [KeyFinding] = []
+    private let occasion: KeyRing.Occasion
     private let environment: (String) -> String?
     /// The credentials that are disabled or switched off; no other entry may enable the same key.
     private var revoked: [(accessKey: String, secret: String?, place: String)] = []
@@ -36,7 +40,11 @@ struct KeyFile {
     /// The access keys that the file has, but that are disabled or switched off.
     var disabledKeys: Set<String> { Set(revoked.map(\.accessKey)) }
 
-    init(json: String, environment: @escaping (String) -> String?) throws(Invalid) {
+    init(
+        json: String, for occasion: KeyRing.Occasion = .start,
+        environment: @escaping (String) -> String?
+    ) throws(Invalid) {
+        self.occasion = occasion
         self.environment = environment
         guard let value = KeyFileValue(parsing: json) else {
             throw Invalid("it is not valid JSON in UTF-8; `jq empty <file>` shows where")
@@ -222,61 +230,56 @@ struct KeyFile {
     {
         let accessText = try entry.text("accessKey")
         let secretText = try entry.text("secretKey")
-        let written = [accessText, secretText]
-        let standing = isOn ? judge(entry, of: place) : Standing(isOn: false)
-        let templates = written.compactMap(KeyTemplate.init)
-        if standing.isOn, templates.count < written.count {
+        var standing = isOn ? judge(entry, of: place) : Standing(isOn: false)
+        if standing.isOn,
+            let flaw = [
+                try flaw(of: "accessKey", accessText, as: .accessKey, place),
+                try flaw(of: "secretKey", secretText, as: .secret, place),
+            ].compactMap(\.self).first
+        {
+            guard occasion != .start else { throw Invalid("\(place) cannot work, because \(flaw)") }
             note(
-                .switchedOff,
-                "\(place) is switched off, because a \"${\" in it begins no variable such as ${NAME}"
-            )
+                .switchedOff, "\(place) is switched off, and the next start fails, because \(flaw)")
+            standing.isOn = false
         }
-        guard standing.isOn, templates.count == written.count else {
-            // The variables of a revoked key may be gone.
-            let secret = try? KeyTemplate(secretText)?.filled(from: environment)
-            guard let accessKey = try? KeyTemplate(accessText)?.filled(from: environment) else {
-                return
-            }
-            revoked.append((accessKey, secret, place))
+        // The variables of a revoked key may be gone.
+        let secret = try? KeyTemplate(secretText)?.filled(from: environment)
+        guard let accessKey = try? KeyTemplate(accessText)?.filled(from: environment) else {
             return
         }
-        if written.contains(where: {
-            $0.wholeMatch(of: /\$[A-Z_][A-Z0-9_]*|%[A-Z_][A-Z0-9_]*%/) != nil
-        }) {
-            note(
-                .ineffective,
-                "\(place) looks like a variable, but is used as written: write ${NAME}")
-        }
-        let accessKey = try key(from: templates[0], place)
+        guard standing.isOn, let secret else { return revoked.append((accessKey, secret, place)) }
         var identity = owner
         identity.expiresAt = min(owner.expiresAt, standing.expiresAt)
         // Two keys whose hashes collided would only share their part of the transfer memory.
         identity.keyID = accessKey.hashValue
-        let key = Key(secret: try key(from: templates[1], place), identity: identity)
+        let key = Key(secret: secret, identity: identity, writtenAccessKey: accessText)
         guard keys.updateValue(key, forKey: accessKey) == nil else {
             throw Invalid("\(place) has an accessKey that is already in use")
         }
     }
 
-    private func key(from template: KeyTemplate, _ place: String) throws(Invalid) -> String {
-        let key: String
+    /// Returns why the value of a credential's field cannot work, or throws for a missing variable.
+    private func flaw(of field: String, _ text: String, as kind: SettingText.Kind, _ place: String)
+        throws(Invalid) -> String?
+    {
+        guard let template = KeyTemplate(text) else {
+            return "a \"${\" in its \(field) begins no variable such as ${NAME}"
+        }
+        let value: String
         do {
-            key = try template.filled(from: environment)
+            value = try template.filled { occasion == .edit ? "value" : environment($0) }
         } catch {
             throw Invalid(
                 "\(place) needs the environment variable \(error.name), which is unset or empty: "
                     + "set it for the gateway's process, or write the key into the file")
         }
-        guard let first = key.first, let last = key.last else {
-            throw Invalid("\(place) has an empty accessKey or secretKey")
+        guard let flaw = SettingText.flaw(of: value, as: kind) else { return nil }
+        let names = template.variables
+        guard names.isEmpty else {
+            return "its \(field), from the variable \(names.listed()), \(flaw)"
         }
-        guard !first.isWhitespace, !last.isWhitespace else {
-            let names = template.variables
-            throw Invalid(
-                "\(place) begins or ends with a space or line break"
-                    + (names.isEmpty ? "" : ": check the variable \(names.listed())"))
-        }
-        return key
+        return "its \(field) \(flaw)"
+            + (Placeholder.isFound(in: value) ? ", or ${NAME} for an environment variable" : "")
     }
 
     /// An object of the file, with its known fields apart from the further ones.

@@ -1,6 +1,6 @@
 import Model
 
-/// Adds, replaces and removes keys in the bytes of a key file, and leaves all else as it is.
+/// Adds, replaces, disables and removes keys in the bytes of a key file, and leaves all else as it is.
 ///
 /// ``KeyFile`` reads each result as a gateway would, and an edit fails if another key would change.
 /// Variables are never looked up, because only the gateway's process need have them.
@@ -47,7 +47,7 @@ package struct KeyFileEditor {
     }
 
     private func read() throws(Invalid) -> [Row] {
-        let file = try KeyFile(json: source.text) { "${\($0)}" }
+        let file = try KeyFile(json: source.text, for: .edit) { "${\($0)}" }
         func field(_ name: String, of value: KeyFileValue) -> KeyFileValue? {
             value.fields?.first { $0.camelName == name }?.value
         }
@@ -65,28 +65,33 @@ package struct KeyFileEditor {
             return credentials.enumerated().map { position, credential in
                 let texts = ["accessKey", "secretKey"].map { field($0, of: credential)?.text ?? "" }
                 let working = file.keys[texts[0]].flatMap { $0.secret == texts[1] ? $0 : nil }
+                let variables = texts.flatMap { KeyTemplate($0)?.variables ?? [] }
                 let key = ListedKey(
-                    name: name, accessKey: texts[0], actions: actions,
-                    variables: texts.flatMap { KeyTemplate($0)?.variables ?? [] },
+                    name: name, accessKey: texts[0], actions: actions, variables: variables,
+                    exactMark: variables.isEmpty
+                        ? KeyMark.of(accessKey: texts[0], secret: texts[1]) : nil,
                     isOn: working != nil, expiresAt: working?.identity.expiresAt ?? .max)
                 return Row(key: key, identity: index, credential: position)
             }
         }
     }
 
-    /// Returns the keys of a name, or else the one with that access key.
-    package func keys(of word: String) throws(Invalid) -> [ListedKey] {
-        try rows(of: word, accessKey: nil).map(\.key)
+    /// Returns the chosen keys, or throws if there are none.
+    package func keys(of choice: KeyChoice) throws(Invalid) -> [ListedKey] {
+        try rows(of: choice).map(\.key)
     }
 
-    private func rows(of word: String, accessKey: String?) throws(Invalid) -> [Row] {
-        let named = rows.filter { $0.key.name.isExactly(word) }
-        let found = named.isEmpty ? rows.filter { $0.key.accessKey == word } : named
-        let chosen = found.filter { accessKey == nil || $0.key.accessKey == accessKey }
-        guard chosen.isEmpty else { return chosen }
-        let wanted =
-            word.shellWord + (accessKey.map { " with the access key \($0.shellWord)" } ?? "")
-        throw Invalid("it has no key \(wanted)")
+    /// Returns a working key with its secret, unless the file lacks it or takes it from variables.
+    package func credential(_ accessKey: String) -> Credential? {
+        let row = rows.first { $0.key.accessKey == accessKey && $0.key.isOn }
+        guard let row, let node = entry(row.credential, of: row.identity),
+            let secret = source.field("secretKey", of: node)?.value.text
+        else { return nil }
+        return try? Credential(accessKey: accessKey, secretKey: secret)
+    }
+
+    private func rows(of choice: KeyChoice) throws(Invalid) -> [Row] {
+        try choice.positions(in: keys).map { rows[$0] }
     }
 
     // MARK: Edits
@@ -129,11 +134,11 @@ package struct KeyFileEditor {
     /// With `end`, the old key stays in the file, and works until that Unix second. The new key
     /// expires when the old one would have, unless `expiresAt` gives another second.
     package mutating func rotate(
-        _ word: String, accessKey: String?, to key: Credential, now: Int64,
+        _ choice: KeyChoice, to key: Credential, now: Int64,
         keepingUntil end: Int64?,
         expiresAt: Int64? = nil
     ) throws(Invalid) -> (old: ListedKey, new: ListedKey) {
-        let old = try rotated(among: rows(of: word, accessKey: accessKey), now: now)
+        let old = try rotated(among: rows(of: choice), now: now)
         guard old.key.variables.isEmpty else {
             throw Invalid(
                 "the key \(old.key.name.shellWord) comes from the gateway's environment: change "
@@ -182,9 +187,8 @@ package struct KeyFileEditor {
     }
 
     /// Removes the keys of a name, or one key; an identity goes with its last key.
-    package mutating func delete(_ word: String, accessKey: String?) throws(Invalid) -> [ListedKey]
-    {
-        let chosen = try rows(of: word, accessKey: accessKey)
+    package mutating func delete(_ choice: KeyChoice) throws(Invalid) -> [ListedKey] {
+        let chosen = try rows(of: choice)
         var new = self
         var kept = Dictionary(grouping: rows, by: \.identity).mapValues(\.count)
         // The last row goes first, so that the places of the others stay valid.
@@ -209,6 +213,74 @@ package struct KeyFileEditor {
         return gone
     }
 
+    /// Disables the keys of a name, or one key, and returns them.
+    package mutating func disable(_ choice: KeyChoice) throws(Invalid) -> [ListedKey] {
+        let chosen = try choice.positions(in: keys)
+        var new = self
+        for row in chosen.map({ rows[$0] }) {
+            let index = isWhole(row.identity, in: chosen) ? nil : row.credential
+            guard let node = new.entry(index, of: row.identity), new.switches(in: node).isEmpty
+            else { continue }
+            new.set("disabled", toJSON: "true", in: node)
+        }
+        try adopt(Self(new.bytes), switching: chosen)
+        guard !chosen.contains(where: { keys[$0].isOn }) else { throw Self.entangled }
+        return chosen.map { keys[$0] }
+    }
+
+    /// Undoes `disable`, and returns the chosen keys, of which at least one then works.
+    ///
+    /// A key that was disabled by itself stays so when its identity is enabled, because it may have leaked.
+    package mutating func enable(_ choice: KeyChoice, now: Int64) throws(Invalid) -> [ListedKey] {
+        let chosen = try choice.positions(in: keys)
+        var new = self
+        for row in chosen.map({ rows[$0] }) where isWhole(row.identity, in: chosen) {
+            new.removeSwitches(nil, of: row.identity)
+        }
+        if try Self(new.bytes).keys == keys {
+            for row in chosen.map({ rows[$0] }) {
+                new.removeSwitches(row.credential, of: row.identity)
+            }
+        }
+        new = try Self(new.bytes)
+        guard chosen.contains(where: { new.keys[$0].state(at: now) == .active }) else {
+            let row = new.rows[chosen[0]]
+            let isDisabled = new.entry(nil, of: row.identity).map(new.switches)?.isEmpty == false
+            let reason =
+                isDisabled
+                ? "all keys of its name are disabled: enable -name=\(row.key.name.shellWord)"
+                : row.key.isOn
+                    ? "it has expired: change its expiration in the file"
+                    : "the gateway switches it off: `weed config` and the gateway's log say why"
+            throw Invalid("the key \(choice) would not work, because \(reason)")
+        }
+        try adopt(new, switching: chosen)
+        return chosen.map { keys[$0] }
+    }
+
+    /// Returns whether all keys of an identity are among those at the `chosen` positions.
+    private func isWhole(_ identity: Int, in chosen: [Int]) -> Bool {
+        rows.indices.allSatisfy { rows[$0].identity != identity || chosen.contains($0) }
+    }
+
+    /// Returns a credential, or without an `index` its identity.
+    private func entry(_ index: Int?, of identity: Int) -> Node? {
+        guard let index else { return identities.map { source.parts(of: $0)[identity] } }
+        return credential(index, of: identity)
+    }
+
+    /// Returns the positions of the fields that disable an identity or credential.
+    private func switches(in node: Node) -> [Int] {
+        let fields = node.value.fields ?? []
+        return fields.indices.filter { FurtherField(fields[$0]) == .disabled }
+    }
+
+    private mutating func removeSwitches(_ index: Int?, of identity: Int) {
+        for position in (entry(index, of: identity).map(switches) ?? []).reversed() {
+            if let node = entry(index, of: identity) { source.remove(position, from: node) }
+        }
+    }
+
     private func requireUnused(_ key: Credential) throws(Invalid) {
         guard let owner = keys.first(where: { $0.accessKey == key.accessKey }) else { return }
         throw Invalid("that access key belongs to \(owner.name.shellWord) already")
@@ -217,7 +289,10 @@ package struct KeyFileEditor {
     /// Sets every field of this name in a credential, or adds one.
     private mutating func set(_ name: String, to text: String, _ index: Int, of identity: Int) {
         guard let node = credential(index, of: identity) else { return }
-        let value = JSONSource.quoted(text)
+        set(name, toJSON: JSONSource.quoted(text), in: node)
+    }
+
+    private mutating func set(_ name: String, toJSON value: String, in node: Node) {
         let fields = source.parts(of: node).filter { $0.name == name }
         let encoded = source.encoded(fields.isEmpty ? "\"\(name)\": \(value)" : value)
         if fields.isEmpty { source.append(encoded, to: node) }
@@ -229,6 +304,13 @@ package struct KeyFileEditor {
     private static let entangled = Invalid(
         "its entries repeat or contradict each other, so that this change would have other effects: "
             + "the gateway's log names them")
+
+    /// Takes over an edit that has changed no key but those at the `chosen` positions.
+    private mutating func adopt(_ new: Self, switching chosen: [Int]) throws(Invalid) {
+        guard rows.indices.allSatisfy({ chosen.contains($0) || new.rows[$0].key == rows[$0].key })
+        else { throw Self.entangled }
+        self = new
+    }
 
     /// Takes over an edit that has added a working key, and changed at most the `old` one.
     private mutating func adopt(_ edited: Self, adding key: Credential, replacing old: String?)

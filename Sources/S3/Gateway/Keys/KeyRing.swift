@@ -13,6 +13,16 @@ package final class KeyRing: Sendable, CustomReflectable {
         init(_ description: String) { self.description = description }
     }
 
+    /// Why a key file is read, which decides what becomes of a key with a flaw, such as a placeholder.
+    package enum Occasion: Sendable {
+        /// The file is refused.
+        case start
+        /// Only that key is switched off, because a refusal would keep revoked keys working.
+        case reload
+        /// As for a reload, but a variable's value is unknown.
+        case edit
+    }
+
     typealias Signer = (identity: Identity, key: SigningKey)
 
     private static let derivedLimit = 4096
@@ -24,6 +34,8 @@ package final class KeyRing: Sendable, CustomReflectable {
     /// The signers of recent credentials, whose keys take four HMACs to derive.
     private let derived = Mutex<[String: Signer]>([:])
     private let anonymous: Identity
+    /// The Unix second from which nothing works that a ``KeyMark`` stands for.
+    private let ends: [String: Int64]
     /// What the operator should know about the key file.
     package let findings: [KeyFinding]
     /// A digest of the keys, their secrets and their rights, by which the leader sees that gateways differ.
@@ -36,6 +48,7 @@ package final class KeyRing: Sendable, CustomReflectable {
     package init(accessKey: String, secret: String) {
         let admin = Identity(name: "admin", grants: [Identity.Grant(right: .admin)])
         keys = [accessKey: KeyFile.Key(secret: secret, identity: admin)]
+        ends = Self.ends(of: keys, anonymous: .nobody)
         disabledKeys = []
         anonymous = .nobody
         findings = []
@@ -43,8 +56,11 @@ package final class KeyRing: Sendable, CustomReflectable {
     }
 
     /// Reads a key file, whose keys may name variables of the `environment`.
-    package init(json: String, environment: @escaping (String) -> String?) throws(Invalid) {
-        let file = try KeyFile(json: json, environment: environment)
+    package init(
+        json: String, for occasion: Occasion = .start, environment: @escaping (String) -> String?
+    ) throws(Invalid) {
+        let file = try KeyFile(json: json, for: occasion, environment: environment)
+        ends = Self.ends(of: file.keys, anonymous: file.anonymous)
         keys = file.keys
         disabledKeys = file.disabledKeys
         anonymous = file.anonymous
@@ -54,6 +70,30 @@ package final class KeyRing: Sendable, CustomReflectable {
 
     /// Returns what a request without a signature may do at a Unix second.
     func anonymous(at now: Int64) -> Identity { now < anonymous.expiresAt ? anonymous : .nobody }
+
+    /// Returns whether a key of the question works at the Unix second `now`, and beyond its end.
+    package func accepts(_ question: KeyQuestion, at now: Int64) -> Bool {
+        question.marks.contains { (ends[$0] ?? .min) > max(now, question.end) }
+    }
+
+    private static func ends(of keys: [String: KeyFile.Key], anonymous: Identity) -> [String: Int64]
+    {
+        var ends =
+            anonymous.grants.isEmpty
+            ? [] : [(KeyMark.of(name: anonymous.name), anonymous.expiresAt)]
+        for (accessKey, key) in keys {
+            var marks = [
+                KeyMark.of(accessKey: accessKey),
+                KeyMark.of(accessKey: accessKey, secret: key.secret),
+            ]
+            // `weed key` knows a key only as the file has it, which may be with variables.
+            if let written = key.writtenAccessKey {
+                marks += [KeyMark.of(accessKey: written), KeyMark.of(name: key.identity.name)]
+            }
+            ends += marks.map { ($0, key.identity.expiresAt) }
+        }
+        return Dictionary(ends, uniquingKeysWith: max)
+    }
 
     private static func digest(of keys: [String: KeyFile.Key], anonymous: Identity) -> UInt32 {
         func rights(of identity: Identity) -> [String] {

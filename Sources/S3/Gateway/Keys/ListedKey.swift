@@ -15,9 +15,11 @@ package struct ListedKey: Sendable, Equatable {
     package let actions: [String]
     /// The environment variables from which the gateway takes a part of the key.
     package let variables: [String]
+    /// The ``KeyMark`` of the key with its secret, unless variables hide a part of it.
+    package var exactMark: String?
     let isOn: Bool
     /// The Unix second from which the key is refused.
-    let expiresAt: Int64
+    package let expiresAt: Int64
 
     /// The time from which the key is refused, if there is one.
     package var expiration: String? { expiresAt == .max ? nil : Self.text(of: expiresAt) }

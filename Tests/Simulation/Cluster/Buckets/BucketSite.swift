@@ -123,7 +123,7 @@ final class BucketSite: @unchecked Sendable {
             throw BucketError(.standby, reason)
         }
         switch request.action {
-        case .list, .report, .sample, .locate, .find, .create, .preview: break
+        case .list, .report, .askGateways, .sample, .locate, .find, .create, .preview: break
         case .describe: return try directory.describe(bucket, names: request.volume)
         case .survey where world.site?.plant == .sweepsBeforeResolve:
             return try directory.describe(bucket, names: request.volume)

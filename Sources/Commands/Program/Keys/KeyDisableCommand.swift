@@ -1,0 +1,54 @@
+import CommandSupport
+import Flags
+import Gateway
+
+/// `weed key disable`: stops keys from working, but keeps them in the file.
+struct KeyDisableCommand: Previewable {
+    static let command = Command(
+        "disable", "Refuse a key until it is enabled again.",
+        details: """
+              weed key disable shop
+
+            A name stands for all its keys, and an access key for that one alone. \
+            \(KeyCommands.waitHelp)
+            """, DryRun.option(KeyDisableCommand.init))
+
+    private let file: KeyFileAccess
+    private let cluster: KeyCluster
+    private let format: OutputFormat
+    private let choice: KeyChoice
+
+    init(_ flags: FlagReader) {
+        file = KeyFileAccess(flags)
+        cluster = KeyCluster(flags)
+        format = OutputFormat(flags)
+        choice = KeyCommands.choice(flags)
+    }
+
+    func check() throws { try KeyCommands.check(choice) }
+
+    private func disable(in path: String, isDryRun: Bool) throws -> ([RevokedKey], Revocation) {
+        var disabled: [RevokedKey] = []
+        let revocation = try Revocation(choice, in: path, isDryRun: isDryRun) { editor, _ in
+            disabled = try editor.disable(choice).map(RevokedKey.init)
+            return disabled
+        }
+        return (disabled, revocation)
+    }
+
+    func preview(_ preview: Preview) throws {
+        let path = try file.path()
+        for key in try disable(in: path, isDryRun: true).0 {
+            preview.add(key.title) { "would be disabled in \(path)" }
+        }
+    }
+
+    func run() throws {
+        let path = try file.path()
+        let (disabled, revocation) = try disable(in: path, isDryRun: false)
+        KeyCommands.report(disabled, "disabled", as: format, in: path) {
+            "disabled \($0) in \(path)"
+        }
+        try revocation.confirm(with: cluster)
+    }
+}
