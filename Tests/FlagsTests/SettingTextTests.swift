@@ -11,9 +11,9 @@ import Testing
         "{secret_key}", "[your key]", "((name))", "__NAME__", "@NAME@", "$env:NAME", "...", "…",
         "********", "CHANGE_ME", "changeme", "YOUR_SECRET_KEY", "your-key-here", "ENC[AES256,data]",
     ])
-    func aPlaceholderIsFound(text: String) {
+    func anUnfilledTextIsFound(text: String) {
         for kind in [SettingText.Kind.name, .accessKey, .secret] {
-            #expect(SettingText.flaw(of: text, as: kind)?.contains("placeholder") == true)
+            #expect(SettingText.flaw(of: text, as: kind)?.contains("filled in") == true)
         }
     }
 

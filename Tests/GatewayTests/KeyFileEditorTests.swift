@@ -205,7 +205,7 @@ import Testing
         #expect(editor.keys[0].isOn == (result == "accepted"))
     }
 
-    @Test func aPlaceholderDoesNotKeepKeysFromBeingDeleted() throws {
+    @Test func anUnfilledTextDoesNotKeepKeysFromBeingDeleted() throws {
         var editor = try editor(identity("a", "<key>"), identity("b", "K2"), identity("c", "K3"))
         for name in ["b", "a"] { _ = try editor.delete(KeyChoice(name)) }
         #expect(try Array(gateway(editor).keys.keys) == ["K3"])
@@ -234,8 +234,8 @@ import Testing
     @Test(arguments: [
         ("a", "NEW", "has a key a already"), ("b", "KEY", "belongs to a"),
         ("anonymous", "NEW", "unsigned"), ("", "NEW", "1 to 128"), ("b\n", "NEW", "one line"),
-        ("b", "a${X", "without a space or ${"), ("b", "${X}", "placeholder"),
-        ("b", "<your-key>", "placeholder"), ("b", "a,b", "comma"),
+        ("b", "a${X", "without a space or ${"), ("b", "${X}", "filled in"),
+        ("b", "<your-key>", "filled in"), ("b", "a,b", "comma"),
     ])
     func aCreationIsRefused(name: String, accessKey: String, reason: String) throws {
         var editor = try editor(identity("a", "KEY"))

@@ -53,23 +53,23 @@ import Testing
     }
 
     @Test(arguments: [
-        ("master|-ip=$(POD).weed", "placeholder"), ("master|-ip=m1:9333", "write -ip=m1"),
+        ("master|-ip=$(POD).weed", "filled in"), ("master|-ip=m1:9333", "write -ip=m1"),
         ("master|-ip=a,b", "not a host"), ("master|-ip.bind=0.0.0.0:80", "write -ip.bind=0.0.0.0"),
         ("master|-metricsIp=http://a", "write -metricsIp=a"),
         ("server|-s3|-s3.ip.bind=10.0.0.0/8", "not a host"),
-        ("master|-peers=$M1:9333", "placeholder"), ("volume|-master=<host>:9333", "placeholder"),
-        ("volume|-master=a;b:9333", "no valid host"), ("volume|-rack=$(ZONE)", "placeholder"),
+        ("master|-peers=$M1:9333", "filled in"), ("volume|-master=<host>:9333", "filled in"),
+        ("volume|-master=a;b:9333", "no valid host"), ("volume|-rack=$(ZONE)", "filled in"),
         ("volume|-dataCenter=\"dc1\"", "quotes"), ("volume|-hostId=node\n", "line break"),
-        ("volume|-id= a", "space"), ("volume|-disk={{ type }}", "placeholder"),
+        ("volume|-id= a", "space"), ("volume|-disk={{ type }}", "filled in"),
         ("volume|-dir=a,b|-disk=,ssd", "hdd,ssd"), ("volume|-dir=a,b|-max=5,", "empty item"),
-        ("volume|-publicUrl=https://${HOST}/a", "placeholder"),
+        ("volume|-publicUrl=https://${HOST}/a", "filled in"),
         ("volume|-publicUrl=a:80800", "no valid host"),
         ("volume|-publicUrl=a:1,b:1", "no valid host"),
-        ("master|-metrics.address=$PUSH", "placeholder"), ("master|-metricsPort=9333", "same port"),
+        ("master|-metrics.address=$PUSH", "filled in"), ("master|-metricsPort=9333", "same port"),
         ("volume|-metricsPort=18080", "same port"), ("s3|-domainName=a.org b.org", "commas"),
         ("s3|-allowedOrigins=https://.example.org", "no valid host"),
         ("s3|-console.endpoint=https://.example.org", "no valid host"),
-        ("s3|-domainName=10.0.0.1", "s3.example.org"), ("s3|-domainName=$(DOMAIN)", "placeholder"),
+        ("s3|-domainName=10.0.0.1", "s3.example.org"), ("s3|-domainName=$(DOMAIN)", "filled in"),
     ])
     func aValueIsRefused(line: String, reason: String) { #expect(message(line).contains(reason)) }
 

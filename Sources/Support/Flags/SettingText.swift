@@ -27,8 +27,8 @@ package enum SettingText {
         if text.count > 1, quotes.contains(where: { text.hasPrefix($0) && text.hasSuffix($1) }) {
             return "has quotes as a part of its value: remove them"
         }
-        if Placeholder.isFound(in: text) || (kind == .name && hasTemplateSyntax(text)) {
-            return "has a placeholder that nothing has filled in: write the value itself"
+        if UnfilledText.isFound(in: text) || (kind == .name && hasTemplateSyntax(text)) {
+            return "has a variable or an example that nothing has filled in: write the value itself"
         }
         // A comma would end the access key in the header of a signed request.
         return kind == .accessKey && text.contains(",")

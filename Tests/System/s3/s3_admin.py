@@ -32,6 +32,7 @@ from ledger import follow, printed_commands
 from local_cluster import Node, run_scenarios
 from remedy_table import follows
 from s3_client import AWS_VARIABLES, S3, GatewayCluster
+from skips import skip
 
 MIB = 1 << 20
 
@@ -122,12 +123,12 @@ def revocation(lab, _):
     check(again.returncode == 0 and again.stdout == rotated.stdout, f"the repetition is no check: {again.stderr}")
     check(statuses("wiki") == [403, 403] and statuses(new["accessKey"], new["secretKey"]) == [200, 200], "the rotation is incomplete")
 
-    # The second gateway keeps its keys while its file is invalid, but not for a placeholder.
+    # The second gateway keeps its keys while its file is invalid, but not for an unfilled variable.
     copy.write_text("{")
     lab.offline("key", "disable", "blog", code=1, says=f"{second.address} still accepts the key: it cannot load")
     copy.write_text(own.read_text().replace("admin-secret", "$(SECRET)"))
-    lab.offline("key", "disable", "blog"), lab.run("status", code=1, says="placeholder")
-    check(statuses("blog") == [403, 403] and statuses("admin", "$(SECRET)") == [403, 403], "a disabled key or a placeholder works")
+    lab.offline("key", "disable", "blog"), lab.run("status", code=1, says="filled in")
+    check(statuses("blog") == [403, 403] and statuses("admin", "$(SECRET)") == [403, 403], "a disabled key or an unfilled variable works")
     lab.offline("key", "enable", "blog", says=f"{second.address} does not accept")
     check(statuses("blog") == [200, 403] and not list(lab.base.glob("*.unconfirmed")), "the key is not enabled, or a record is left")
 
@@ -135,11 +136,14 @@ def revocation(lab, _):
 def doubts(lab, _):
     lab.start(1), lab.keys(**{name: ["Admin"] for name in ("shop", "wiki", "blog", "news")})
     # A namespace of its own keeps this command from whatever has the default port.
-    alone = subprocess.run(["unshare", "-rn", lab.weed, "key", "delete", "news"], cwd=lab.base, capture_output=True, text=True, timeout=5, check=False)
-    check(alone.returncode == 0 and "no gateway was asked" in alone.stderr, alone.stderr)
+    if subprocess.run(["unshare", "-rn", "true"], capture_output=True, check=False).returncode:
+        skip("a key command without a cluster", "no network namespace")
+    else:
+        alone = subprocess.run(["unshare", "-rn", lab.weed, "key", "delete", "news"], cwd=lab.base, capture_output=True, text=True, timeout=5, check=False)
+        check(alone.returncode == 0 and "no gateway was asked" in alone.stderr, alone.stderr)
     lab.run("key delete blog", says="no gateway was asked")
     with patch.dict(os.environ, AWS_ACCESS_KEY_ID="shop", AWS_SECRET_ACCESS_KEY="<your-secret>"):
-        lab.offline("config", "s3", code=78, says="AWS_SECRET_ACCESS_KEY has a placeholder")
+        lab.offline("config", "s3", code=78, says="AWS_SECRET_ACCESS_KEY has a variable or an example")
     with patch.dict(os.environ, AWS_ACCESS_KEY_ID="shop", AWS_SECRET_ACCESS_KEY="shop-secret"):
         gateway = lab.gateway("-config=")
     lab.wait("its report", lambda: lab.ask("/cluster/report").get("gateways"))

@@ -279,7 +279,7 @@ struct KeyFile {
             return "its \(field), from the variable \(names.listed()), \(flaw)"
         }
         return "its \(field) \(flaw)"
-            + (Placeholder.isFound(in: value) ? ", or ${NAME} for an environment variable" : "")
+            + (UnfilledText.isFound(in: value) ? ", or ${NAME} for an environment variable" : "")
     }
 
     /// An object of the file, with its known fields apart from the further ones.

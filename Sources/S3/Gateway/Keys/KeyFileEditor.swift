@@ -203,7 +203,7 @@ package struct KeyFileEditor {
             } else {
                 throw Invalid(
                     "a gateway refuses a file without keys, and would go on accepting this one: "
-                        + "create another key first")
+                        + "create another key first, or disable this one")
             }
         }
         new = try Self(new.bytes)

@@ -13,7 +13,7 @@ package final class KeyRing: Sendable, CustomReflectable {
         init(_ description: String) { self.description = description }
     }
 
-    /// Why a key file is read, which decides what becomes of a key with a flaw, such as a placeholder.
+    /// Why a key file is read, which decides what becomes of a key with a flaw, such as an unfilled variable.
     package enum Occasion: Sendable {
         /// The file is refused.
         case start

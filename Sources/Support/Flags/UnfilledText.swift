@@ -1,9 +1,9 @@
 /// Recognizes text that a template, a shell or the reader of a manual should have replaced.
-package enum Placeholder {
+package enum UnfilledText {
     /// The longest text that is examined, which bounds the work of the patterns.
-    private static let lengthLimit = 1024
+    private static let lengthLimit = 256
 
-    /// Returns whether a text is a placeholder, or contains one that is unmistakable.
+    /// Returns whether a text is a variable or an example, or contains an unmistakable variable.
     ///
     /// A random secret can have any character. So a form that is short enough to occur by chance
     /// counts only if it is the whole text.
@@ -42,10 +42,13 @@ package enum Placeholder {
 
     /// Returns whether a text is a bare variable, or what manuals write in place of a value.
     private static func isName(_ text: String) -> Bool {
+        let lower = text.lowercased()
+        // A key file can have thousands of keys, and each use of a pattern compiles it.
+        guard ["$", ".", "…", "*", "change", "replace", "your"].contains(where: lower.hasPrefix)
+        else { return false }
         if text.wholeMatch(of: /\$(?:[A-Z_][A-Z0-9_]*|[a-z][a-z0-9]*(?:_[a-z0-9]+)+)/) != nil {
             return true
         }
-        let lower = text.lowercased()
         return lower.wholeMatch(
             of: /\$env:\w+|\$(?:secret|access|key|password|token)(?:key)?|\.{3,}|…+|\*{3,}/) != nil
             || lower.wholeMatch(
