@@ -30,10 +30,11 @@ final class AdminCluster {
     @discardableResult
     func start(_ number: Int? = nil, _ flags: String...) throws -> Child {
         let server = try Child(
-            [
-                "volume", "-dir=\(directory(number ?? servers.count))", "-mserver=\(address)",
-                "-ip=127.0.0.1", "-port=0", "-preStopSeconds=0", "-max=20",
-            ] + flags)
+            Child.overriding(
+                [
+                    "volume", "-dir=\(directory(number ?? servers.count))", "-mserver=\(address)",
+                    "-ip=127.0.0.1", "-port=0", "-preStopSeconds=0", "-max=20",
+                ], with: flags))
         try server.waitUntilJoined()
         servers.append(server)
         return server

@@ -43,6 +43,12 @@ final class Child {
         ]
     }
 
+    /// Returns `arguments` followed by `flags`, whose `-dir` replaces theirs, as a second is refused.
+    static func overriding(_ arguments: [String], with flags: [String]) -> [String] {
+        let hasDirectory = flags.contains { $0.hasPrefix("-dir=") }
+        return arguments.filter { !(hasDirectory && $0.hasPrefix("-dir=")) } + flags
+    }
+
     /// A server on free ports; returns when it says that it is ready.
     static func server(_ directory: URL) throws -> Child {
         let child = try Child(serverArguments(directory))

@@ -101,8 +101,8 @@ extension BlackBox {
             defer { try? files.removeItem(at: root) }
             func start(_ names: String...) throws -> Child {
                 let paths = names.map { root.appending(path: $0).path }.joined(separator: ",")
-                let others = Child.serverArguments(root).filter { !$0.hasPrefix("-dir=") }
-                return try Child(others + ["-dir=\(paths)"])
+                return try Child(
+                    Child.overriding(Child.serverArguments(root), with: ["-dir=\(paths)"]))
             }
             func foundsCluster(_ server: Child) throws -> Bool {
                 try server.waitUntil("it is ready") { $0.contains("try it:") }
@@ -126,7 +126,7 @@ extension BlackBox {
             let state = root.appending(path: "state").path
             let data = root.appending(path: "data").path
             func start(_ flags: String...) throws -> Child {
-                try Child(Child.serverArguments(root) + flags)
+                try Child(Child.overriding(Child.serverArguments(root), with: flags))
             }
             func foundsCluster(_ server: Child) throws -> Bool {
                 try server.waitUntil("it is ready") { $0.contains("try it:") }

@@ -87,6 +87,7 @@ import Testing
         let lost = try cluster.upload("lost", "-collection=c")
         try run("backup -dir=\(root)/backup")
         for name in ["a", "b"] { try run("key create \(name) -admin -config=\(root)/s3.json") }
+        try run("key disable b -master=none -config=\(root)/s3.json")
         try run("delete \(deleted)")
         try run("collection delete -yes c")
         try expectNoChange {
@@ -183,6 +184,8 @@ import Testing
         try preview("key create", "\(keys) -bucket=pics c", says: "Write:pics")
         try preview("key rotate", "\(keys) a", says: "would be replaced")
         try preview("key delete", "\(keys) a", says: "would be deleted")
+        try preview("key disable", "\(keys) a", says: "would be disabled")
+        try preview("key enable", "\(keys) b", says: "would be enabled")
         // Tests/System/s3/s3_disks.py has the dry run that needs a dead disk.
         try preview("volume degrade", "", says: "only for a server with -eachDisk", code: 1)
         try preview("volume decode", "1", says: "nothing would be changed")

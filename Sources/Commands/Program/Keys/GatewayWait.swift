@@ -34,7 +34,7 @@ struct GatewayWait: Sendable {
         if inquiry.revokes, !findings.failures.isEmpty {
             let lines = findings.failures.map { "  " + Terminal.line($0) }
             throw CommandFailure(
-                "the key is not revoked at all gateways:\n"
+                "the key may still work:\n"
                     + lines.listed(Self.nameLimit, separator: "\n")
                     + "\nThen run this command again, to check. If this is not the cluster of "
                     + "\(Terminal.line(path)), give -master=<host:port>, or -master=none.")
