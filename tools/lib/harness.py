@@ -123,7 +123,7 @@ def without_overridden(words: list[str]) -> list[str]:
         return word.partition("=")[0].removeprefix("-volume.").removeprefix("-master.").lstrip("-").replace("mserver", "master")
 
     lists = {"dir", "master", "peers", "whiteList", "max", "disk", "minFreeSpace"}
-    names = [name(word) if word.startswith("-") and "=" in word and not word.startswith("-master.dir=") else "" for word in words]
+    names = [name(word) if word.startswith("-") and "=" in word and not word.startswith("-master.dir=") else "" for word in map(str, words)]
     return [word for index, word in enumerate(words) if names[index] not in lists or names[index] not in names[index + 1:]]
 
 
