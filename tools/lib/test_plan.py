@@ -217,10 +217,11 @@ def full() -> list[Step]:
             "deploy": "Tests/System/operations/deploy.py",
             "images": "Tests/System/clients/images.py",
             "backup-clients": "Tests/System/backups/backup_clients.py",
-            "s3-applications": "Tests/System/s3/s3_applications.py --only acls,settings,tags,version2,origins,details,slashes,unknown,creators,nginx,caddy",
+            "s3-applications": "Tests/System/s3/s3_applications.py --only acls,settings,tags,version2,origins,details,slashes,unknown,creators,nginx,caddy,"
+                               "metadata,presigned,conditions,late",
             "s3-status": "Tests/System/s3/s3_status.py --only logs,missing,given_up,key_file,twins,conditions,pages",
-            "s3-console": "Tests/System/s3/s3_console.py --only brief,origin",
-            "s3-admin": "Tests/System/s3/s3_admin.py --only key_file,hints,generations,one_line",
+            "s3-console": "Tests/System/s3/s3_console.py --only brief,origin,names",
+            "s3-admin": "Tests/System/s3/s3_admin.py --only keys,revocation,key_file,hints,generations,one_line",
             "s3-rewind": "Tests/System/s3/s3_rewind.py --only objects,losses,damaged,stored",
         }),
     ]

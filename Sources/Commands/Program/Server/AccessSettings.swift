@@ -48,7 +48,9 @@ final class AccessSettings: Sendable {
     }
 
     private static func allowedHosts(_ flags: ProcessFlags) throws -> [String] {
-        try CommaList.items(flags.allowedHosts).map { try Checked.hostName($0, "allowedHosts") }
+        let hosts = CommaList.items(flags.allowedHosts)
+        for host in hosts { try HostSetting.check(host, "allowedHosts") }
+        return hosts
     }
 
     /// Stores new flag values, which take effect at the next reload of the security settings.

@@ -79,16 +79,6 @@ enum Checked {
         return entries
     }
 
-    /// Validates a host name.
-    static func hostName(_ text: String, _ flag: String) throws -> String {
-        guard text.first != ".",
-            text.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "-._".contains($0)) })
-        else {
-            throw UsageError("-\(flag): \"\(text)\" is not a host name such as master.example.org")
-        }
-        return text
-    }
-
     /// Parses `-peers`: `none`, a list of `host:port`, or an empty string if the flag is unset.
     static func peers(_ text: String, _ flag: String) throws -> PeerList {
         let peers = PeerList(flag: text.lowercased() == "none" ? "none" : text)

@@ -23,7 +23,7 @@ struct ProcessFlags {
     let optionsPath: String?
 
     init(_ flags: FlagReader) {
-        flags.lists("whiteList", "trustedProxies")
+        flags.lists("whiteList", "trustedProxies", "allowedHosts")
         ip = flags.optional(
             "ip",
             """

@@ -1,4 +1,3 @@
-import Glibc
 import Gateway
 import Bytes
 import ClusterClient
@@ -71,14 +70,16 @@ struct ScaffoldCommand: Previewable {
         guard let directory else { return Terminal.out(String(text.dropLast())) }
         do throws(ClusterError) {
             try TargetFile.prepare(directory)
-            // The key file must be readable only by its owner.
-            if kind == .s3 { umask(0o077) }
-            let file = try TargetFile(in: directory)
-            try file.append(ByteBuffer(string: text))
-            try file.finish(as: name)
+            if kind != .s3 {
+                let file = try TargetFile(in: directory)
+                try file.append(ByteBuffer(string: text))
+                return try file.finish(as: name)
+            }
         } catch {
             throw CommandFailure("\(error)")
         }
+        // The key file must be readable only by its owner.
+        try KeyFileAccess.replace("\(directory)/\(name)", in: directory, with: Array(text.utf8))
     }
 
     /// The content of the file; `nil` for a file of SeaweedFS that weed does not use.
