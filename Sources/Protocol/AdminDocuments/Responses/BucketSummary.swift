@@ -9,7 +9,7 @@ package struct BucketSummary: Sendable, Codable {
         package let form: String
         package let buckets: Int
         /// The first few of the buckets.
-        package fileprivate(set) var examples: [String]
+        package var examples: [String]
 
         package init(form: String, buckets: [String]) {
             self.form = form
