@@ -77,14 +77,22 @@ extension VolumeStore {
     /// Returns the volume with this id, creating it in `collection` if necessary.
     ///
     /// Blocks on the disk. If another thread is opening or creating the volume, this call waits for
-    /// that thread. It throws for a volume whose data file is missing.
+    /// that thread. It throws for a volume whose data file is missing, and for one of another collection,
+    /// since the collections of a store share their volume ids.
     public func openOrCreate(
         _ id: VolumeID, collection: String = ""
     ) throws(NeedleError) -> Volume {
         while true {
             guard !table.state.withLock({ $0.isClosed }) else { throw .closed(id) }
             switch lookup(id) {
-            case .open(let volume): return volume
+            case .open(let volume):
+                guard volume.collection.isExactly(collection) else {
+                    throw .invalid(
+                        "volume \(id) belongs to the collection \(volume.collection.debugDescription), not "
+                            + "\(collection.debugDescription): name that collection, or choose another id"
+                    )
+                }
+                return volume
             case .opening: usleep(1000)
             case .failed(let reason), .outOfReach(let reason):
                 throw .invalid("volume \(id) is unavailable: \(reason)")

@@ -54,6 +54,16 @@ import Testing
         try scratch.edit("1.dat") { $0[offset + place] ^= 1 }
     }
 
+    @Test func `a volume is opened only with its own collection`() async throws {
+        let photos = try await store.openVolume(2, collection: "photos")
+        for (id, collection) in [(1, "photos"), (2, ""), (2, "thumbnails"), (2, "Photos")] {
+            await #expect(throws: NeedleError.self) {
+                try await self.store.openVolume(VolumeID(id), collection: collection)
+            }
+        }
+        #expect(try await store.openVolume(2, collection: "photos") === photos)
+    }
+
     @Test func `sync reaches the disk once, and shutdown frees the directory`() async throws {
         try await volume.put("abc".utf8, at: 1)
         let syncs = disk.count(.sync, "1.dat")

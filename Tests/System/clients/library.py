@@ -8,11 +8,16 @@ import json
 import os
 import re
 import subprocess
+import sys
 import tempfile
 import unittest
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[3]
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(ROOT / "tools/lib"))
+import modules
+
 BUILD = ROOT / ".build/debug"
 MANIFEST = """// swift-tools-version: 6.2
 import PackageDescription
@@ -72,6 +77,16 @@ class Catalog(Case):
             self.assertEqual(titles & automatic, set(), name)
         self.assertTrue((pages / "needles/volume/commit(_:).json").exists())
         self.assertEqual(list(pages.glob("needles/volume/seal*")), [])
+
+
+class Modules(Case):
+    def test_the_guide_names_every_module_of_the_library(self):
+        graph = modules.Modules()
+        brought = modules.reachable(graph.dependencies, "Needles")
+        in_swift = {name for name in brought if any((ROOT / graph.paths[name]).rglob("*.swift"))}
+        section = (ROOT / "docs/reference/library.md").read_text().split("## Module name clashes")[1].split("\n## ")[0]
+        self.assertEqual(set(re.findall(r'"(\w+)": "', section)), in_swift)
+        self.assertEqual(brought - set(re.findall(r"`(\w+)`", section)), set())
 
 
 class Guide(Case):
