@@ -138,7 +138,8 @@ struct BootstrapAddressTests {
             defer { subject.run(10_000) }
             return subject.waiting.filter { $0.contains("10.0.0.9") }
         }
-        #expect(texts([1]).first?.contains("weed raft reset") == true)
+        #expect(texts([1]).first?.contains("-whiteList") == true)
+        #expect(texts([1]).first?.contains("raft reset") == false)
         #expect(texts([1], hasAllocated: true).isEmpty)
         #expect(texts([1, 2]).isEmpty)
     }

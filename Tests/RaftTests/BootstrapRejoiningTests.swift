@@ -57,28 +57,4 @@ struct BootstrapRejoiningTests {
         subject.hear(foreign, at: "d:4")
         #expect(subject.bootstrap.identity == foreign.identity)
     }
-
-    @Test(arguments: [
-        ("", true), ("none", true), ("a:1", true), ("a:1,gone:4", true), ("gone:4,b:2", false),
-        ("alias:2", false),
-    ])
-    func uselessPeersAreReportedHereAndToTheOthers(flag: String, isUseless: Bool) {
-        var subject = Subject(memberOf: [1, 2], PeerList(flag: flag))
-        var other = Sample.member(2, of: [1, 2])
-        other.peers = ["a:1"]
-        for address in ["b:2", "alias:2"] { subject.hear(other, at: address) }
-        subject.fail("gone:4")
-        #expect(subject.bootstrap.rejoinIssues.count == (isUseless ? 1 : 0))
-        #expect(subject.bootstrap.hello(to: 2, dialedAs: "").peers.isEmpty == isUseless)
-        other.peers = []
-        subject.hear(other, at: "b:2")
-        #expect(subject.bootstrap.rejoinIssues.contains { $0.text.hasPrefix("b:2 has none") })
-    }
-
-    @Test func aLoneMasterAndAnAliasOfAStoppedOneAreNotReported() {
-        #expect(Subject(memberOf: [1]).bootstrap.rejoinIssues.isEmpty)
-        var subject = Subject(memberOf: [1, 2], .list(["alias:2"]))
-        subject.fail("alias:2")
-        #expect(subject.bootstrap.rejoinIssues.isEmpty)
-    }
 }

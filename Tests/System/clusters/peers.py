@@ -201,12 +201,9 @@ def wiped(lab):
 
 
 def remembered(lab):
-    """The first server loses the disk with its master's state, and rejoins without useful -peers. Status warns until it has some."""
+    """The first server loses the disk with its master's state, and rejoins without useful -peers, which status does not mind."""
     first, disk, second = HOSTS[0], lab.base / HOSTS[0], lab.base / "second"
     second.mkdir()
-
-    def notes():
-        return [note for note in get(HOSTS[1], "/cluster/report").get("troubles", []) if "may not find" in note["title"]]
 
     def restart(peers, *lost):
         lab.at[first].kill()
@@ -225,12 +222,9 @@ def remembered(lab):
     for peers in ("", "127.0.0.15:9333", f"{first}:9333,127.0.0.14:9333"):
         restart(peers, disk)
         lab.wait(f"the master to return with -peers={peers}", lambda: is_one_cluster(HOSTS))
-    lab.wait("the warning", notes)
-    (note,) = notes()
-    assert note["effect"] == "note" and [reason.split(":")[0] for reason in note["reasons"]] == [first], note
-    assert f"`{FULL_LIST}`" in note["remedy"], note
+    assert "-peers" not in json.dumps(get(HOSTS[1], "/cluster/report")["troubles"])
     restart(FULL_LIST, disk, second)
-    lab.wait("the master to return without a disk", lambda: is_one_cluster(HOSTS) and not notes())
+    lab.wait("the master to return without a disk", lambda: is_one_cluster(HOSTS))
     assert status(first)["TopologyId"] == kept
 
 

@@ -6,8 +6,6 @@ public struct PeerIssue: Sendable, Hashable {
         case otherCluster
         /// A running master is unreachable at the address it advertises.
         case unreachableAddress
-        /// A master's `-peers` lead to no other member, which matters once it has lost its state.
-        case uselessPeers
     }
 
     /// The kind of problem.

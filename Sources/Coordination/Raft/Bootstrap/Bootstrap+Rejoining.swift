@@ -24,8 +24,8 @@ public struct RememberedCluster: Sendable, Hashable {
     }
 }
 
-// Finds the way back to a cluster that `-peers` does not lead to, and reports the members that
-// would need it. A remembered address never counts towards creating a cluster.
+// Finds the way back to a cluster that `-peers` does not lead to. A remembered address never
+// counts towards creating a cluster.
 extension Bootstrap {
     /// The remembered addresses to dial now; a member needs them only while it has no leader.
     var rememberedTargets: [String] {
@@ -44,36 +44,5 @@ extension Bootstrap {
         let dialed = responding.map { (hello: $0.hello, address: $0.contact.address) }
         let visitors = inboundPeers.map { (hello: $0.hello, address: $0.hello.advertise) }
         return (dialed + visitors).filter { remembered.includes($0.hello) }
-    }
-
-    /// Whether this member's `-peers` lead to none of the other members.
-    ///
-    /// An entry may be an alias or a load balancer, so only its connection shows where it leads.
-    /// That says nothing while a member is down.
-    var hasUselessPeers: Bool {
-        let others = membership.members.filter { $0.id != me }
-        guard phase == .member, !others.isEmpty else { return false }
-        guard !settings.peers.addresses.isEmpty else { return true }
-        let mayLeadToMember = contacts.contains { contact in
-            guard contact.isListed, !contact.isSelf else { return false }
-            if let hello = contact.hello { return hello.identity == identity }
-            return contact.failure == nil
-                || others.contains { HostPort.same($0.address, contact.address) }
-        }
-        return !mayLeadToMember && !isUnsureAlone && others.allSatisfy { isReachable($0.id) }
-    }
-
-    /// The members whose `-peers` would not lead them back after the loss of all their disks.
-    public var rejoinIssues: [PeerIssue] {
-        guard phase == .member, stopReason == nil else { return [] }
-        let reported = hellos.filter { $0.peers.isEmpty && $0.identity == identity }.map(\.node)
-        return membership.members.filter {
-            $0.id == me ? hasUselessPeers : reported.contains($0.id)
-        }
-        .map {
-            PeerIssue(
-                kind: .uselessPeers,
-                text: "\($0.address) has none of the other masters in its -peers")
-        }
     }
 }

@@ -187,9 +187,6 @@ public struct Bootstrap: Sendable {
         if phase == .pledged { hello.genesis = genesis }
         guard phase != .blank else { return hello }
         hello.members = membership.members
-        if let node, membership[node] != nil, hello.met.isEmpty, hasUselessPeers {
-            hello.peers = []
-        }
         guard let status else { return hello }
         hello.term = status.term
         hello.lastIndex = status.lastIndex

@@ -74,9 +74,9 @@ enum BootstrapMessages {
     }
 
     static func rejectedHost(_ host: String) -> String {
-        "rejected a master on \(host) that expects a member of its cluster here: this master is in a "
-            + "separate cluster. If -mdir was wiped or not mounted, run weed raft reset and restart "
-            + "with -peers=<the address of that master>"
+        "rejected a master on \(host), which is not admitted. To let it join, restart this master with a "
+            + "-whiteList that has all servers. If instead this master's -mdir was wiped or not mounted, "
+            + "restart it with -peers=<the address of that master>"
     }
 
     static func recordedAsMe(_ member: NodeID, _ address: String) -> String {

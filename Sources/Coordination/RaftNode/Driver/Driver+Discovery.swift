@@ -29,7 +29,7 @@ extension Driver {
                 self?.post(.call { $0.bootstrap?.sampled(found, now: $0.now) })
             }
         }
-        let issues = bootstrap.map { $0.peerIssues + $0.rejoinIssues } ?? []
+        let issues = bootstrap?.peerIssues ?? []
         transport.watch?.issues.withLock { $0 = issues }
         departIfUnused(time)
     }
