@@ -13,7 +13,7 @@ struct CompactCommand: Previewable {
         "compact", "Compact a volume offline to reclaim the space of deleted files.",
         details: """
             weed compact -dir=./data 3 5-7
-            weed compact -dir=/disk1,/disk2 -dir.idx=/ssd/index
+            weed compact -dir=/disk1,/disk2 -dir.idx=/ssd/index -garbageThreshold=0.3
 
             A running server compacts by itself; `weed volume vacuum` asks it to.
             """, DryRun.option(CompactCommand.init))
@@ -21,6 +21,8 @@ struct CompactCommand: Previewable {
     private(set) var selection: VolumeSelection
     let megabytesPerSecond: Int
     let trustsClock: Bool
+    let threshold: Double
+    let isForced: Bool
     let output: OutputFormat
 
     init(_ flags: FlagReader) {
@@ -30,6 +32,12 @@ struct CompactCommand: Previewable {
             "compactionMBps", default: 0, "Compaction rate limit in MB/s; 0 is unlimited.")
         trustsClock = flags.isOn(
             "trustClock", "Drop every file that has expired by this machine's clock.")
+        flags.accept("garbage", for: "garbageThreshold")
+        threshold = flags.value(
+            "garbageThreshold", default: 0,
+            "Garbage ratio, 0 to 1, above which a volume is compacted. With 0, every volume that would shrink is."
+        )
+        isForced = flags.isOn("force", "Compact every volume, whatever its garbage.")
         output = OutputFormat(flags)
         selection.numbers.readArguments(flags)
     }
@@ -38,6 +46,9 @@ struct CompactCommand: Previewable {
         try selection.check()
         guard (0...1_000_000).contains(megabytesPerSecond) else {
             throw UsageError("-compactionMBps must be 0 (no limit) to 1000000")
+        }
+        guard (0...1).contains(threshold) else {
+            throw UsageError("-garbageThreshold must be from 0 to 1, such as 0.3 for 30%")
         }
     }
 
@@ -65,6 +76,9 @@ struct CompactCommand: Previewable {
         for volume in volumes {
             preview.add(volume: volume.name.id) {
                 let found = try volume.survey()
+                guard isForced || found.damages > 0 || found.garbageRatio > threshold else {
+                    return "would be skipped: \(lackOfGarbage)"
+                }
                 return "would keep \(Quantity.count(found.files, "file")), and reclaim "
                     + Quantity.size(found.garbage)
                     + (found.damages > 0 ? ", unless its damage prevents that" : "")
@@ -80,21 +94,29 @@ struct CompactCommand: Previewable {
                 in: lock,
                 indexDirectory: volume.indexDirectory, name: volume.name,
                 bytesPerSecond: megabytesPerSecond << 20, trustsClock: trustsClock,
+                threshold: isForced ? nil : threshold,
                 logger: Logger(label: "weed"))
             return result(report, volume)
         }
+    }
+
+    private var lackOfGarbage: String {
+        threshold > 0 ? "its garbage ratio is not above \(threshold)" : "it has no garbage"
     }
 
     /// Describes one volume's compaction, as text and as JSON.
     private func result(_ report: OfflineCompaction.Report, _ volume: VolumeOnDisk) -> VolumeResult
     {
         VolumeResult(
-            text: """
+            text: report.isSkipped
+                ? "volume \(volume.name): skipped, because \(lackOfGarbage)"
+                : """
                 volume \(volume.name): \(report.bytesBefore) bytes before, \(report.bytesAfter) after
                 records: \(report.needlesBefore) before, \(report.needlesAfter) after
                 compaction revision: \(report.revision)
                 """,
             fields: { json in
+                json.field("isSkipped", report.isSkipped)
                 json.field("bytesBefore", report.bytesBefore)
                 json.field("bytesAfter", report.bytesAfter)
                 json.field("recordsBefore", report.needlesBefore)

@@ -16,7 +16,7 @@ extension VolumeOnDisk {
     }
 
     /// Reads the volume without changing it, and counts its live files and its damaged regions.
-    func survey() throws -> (files: Int, garbage: UInt64, damages: Int) {
+    func survey() throws -> (files: Int, garbage: UInt64, garbageRatio: Double, damages: Int) {
         var files = 0
         var garbage = UInt64(0)
         var damages = 0
@@ -28,7 +28,11 @@ extension VolumeOnDisk {
             }
             return true
         }
-        return (files, garbage, damages)
+        let size = try? PosixDisk().open(dataPath, .read).length()
+        var info = VolumeInfo(id: name.id)
+        info.size = size ?? 0
+        info.deletedByteCount = garbage
+        return (files, garbage, info.garbageRatio, damages)
     }
 
     fileprivate func checkNoWriter() throws(NeedleError) {

@@ -14,6 +14,8 @@ public enum OfflineCompaction {
         public let revision: UInt16
         /// The messages from the volume's recovery.
         public let notes: [String]
+        /// Whether the volume had too little garbage, and was left as it was.
+        package var isSkipped = false
     }
 
     /// Compacts a volume while holding the lock of its directory.
@@ -30,9 +32,11 @@ public enum OfflineCompaction {
     }
 
     /// Compacts a volume in a directory that is already locked.
+    ///
+    /// With a `threshold`, a volume is skipped unless its garbage ratio is higher, or it has lost bytes.
     package static func run(
         in directory: OfflineDirectory, indexDirectory: String?, name: VolumeName,
-        bytesPerSecond: Int, trustsClock: Bool = false, logger: Logger
+        bytesPerSecond: Int, trustsClock: Bool = false, threshold: Double? = nil, logger: Logger
     ) throws(NeedleError) -> Report {
         defer { withExtendedLifetime(directory) {} }
         let paths = VolumePaths(
@@ -58,7 +62,17 @@ public enum OfflineCompaction {
         defer { volume.close() }
         // Restore ownership now: opening may have built an index, and the copy may be interrupted.
         owners.restore()
+        // Expired files count as garbage by this machine's clock here, so that the note below can name them.
+        let mayHaveExpired = threshold != nil && volume.mayHaveExpiredFiles()
         let before = volume.info
+        if let threshold, before.garbageRatio <= threshold, volume.lostBytes == 0,
+            threshold > 0 || !mayHaveExpired
+        {
+            return Report(
+                bytesBefore: before.size, bytesAfter: before.size, needlesBefore: before.fileCount,
+                needlesAfter: before.fileCount, revision: before.compactRevision,
+                notes: found.notes + found.damages, isSkipped: true)
+        }
         if !trustsClock {
             ClockFile.resume(
                 clock, from: [directory.path], on: environment.disk, newest: volume.lastAppend)

@@ -374,7 +374,7 @@ def offline(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
     only_shards = cluster.base / "only-shards"
     only_shards.mkdir()
     shutil.copy(server.shards()[0], only_shards)
-    for words, result in (([place[0]], "revision: 1"), ([place[0], "-dryRun"], "would keep"), ([f"-dir={only_shards}"], "no matching")):
+    for words, result in (([place[0], "-force"], "revision: 1"), ([place[0], "-force", "-dryRun"], "would keep"), ([f"-dir={only_shards}"], "no matching")):
         check(result in cluster.offline("compact", *words, says="skipped the erasure-coded"), f"compact {words} does not say {result}")
     (data := server.directory / f"cold_{volume}.dat").rename(aside := cluster.base / "aside")
     for words in ["compact"], ["index", "export"]:
