@@ -171,29 +171,27 @@ struct FlagsTests {
         #expect(Sample.program.usage([]) == general)
     }
 
-    @Test("help prints the manual, and -h or no command prints a summary")
+    @Test("help and -h print the manual, and a missing command is an error with the same text")
     func help() throws {
-        for (line, isManual) in [
-            ("help serve", true), ("help serve -p", true), ("serve -h", false),
-            ("serve -help", false),
-            ("serve -p=3 --help", false),
-        ] {
-            let text: String
-            switch try Sample.program.read(line.split(separator: " ").map(String.init), columns: 60)
-            {
-            case .manual(let found) where isManual: text = found
-            case .help(let found) where !isManual: text = found
-            default: text = ""
+        for line in ["help serve", "help serve -p", "serve -h", "serve -help", "serve -p=3 --help"]
+        {
+            let words = line.split(separator: " ").map(String.init)
+            guard case .manual(let text) = try Sample.program.read(words, columns: 60) else {
+                Issue.record("\(line) is no manual")
+                continue
             }
             #expect(text == Self.serveHelp, "\(line)")
         }
-        for line in [[], ["-h"], ["--help", "serve"]] {
-            guard case .help(let text) = try Sample.program.read(line) else {
-                Issue.record("\(line) is no help")
+        guard case .help(let summary) = try Sample.program.read([]) else {
+            throw UsageError("no help")
+        }
+        #expect(summary.hasPrefix("OVERVIEW: Keeps blobs.\n\nFlags are written -name=value.\n"))
+        #expect(summary.hasSuffix("\n\n  See 'blob help <subcommand>' for detailed help."))
+        for line in [["-h"], ["--help", "serve"]] {
+            guard case .manual(summary) = try Sample.program.read(line) else {
+                Issue.record("\(line) is no manual")
                 continue
             }
-            #expect(text.hasPrefix("OVERVIEW: Keeps blobs.\n\nFlags are written -name=value.\n"))
-            #expect(text.hasSuffix("\n\n  See 'blob help <subcommand>' for detailed help."))
         }
     }
 

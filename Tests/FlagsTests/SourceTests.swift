@@ -94,7 +94,7 @@ struct SourceTests {
 
     @Test("help says what the flags of SeaweedFS do")
     func help() throws {
-        guard case .help(let text) = try Sample.program.read(["serve", "-h"]) else {
+        guard case .manual(let text) = try Sample.program.read(["serve", "-h"]) else {
             throw UsageError("no help")
         }
         #expect(text.contains("\n  Ignored                 -index, -resume\n"))

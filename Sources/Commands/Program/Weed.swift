@@ -8,12 +8,20 @@ import Images
 import Log
 import Platform
 
-/// The `weed` command: the servers of a blob store, and their tools.
+/// The `weed` command: the servers, and their tools.
 package enum Weed {
     /// The root of the command tree.
     static let command = Command(
-        "weed", "A distributed blob store compatible with SeaweedFS.",
+        "weed", "A storage engine on LMDB, with masters that fail over by Raft and an S3 server.",
         details: """
+            Volume servers append files to large data files, and index them in LMDB. Masters place \
+            those files, and keep their Raft log in LMDB too. Both have the API of SeaweedFS.
+
+              weed master -mdir=./master                  a master; more join with -peers
+              weed volume -dir=./data -mserver=host:9333  a volume server
+              weed server -dir=./data -s3                 both, with an S3 server
+              weed index list -dir=./data                 what the engine has stored
+
             Write flags as -name=value, -name value or --name=value, and switches as -name, \
             -name=false or -name false. `weed help <command>` lists the flags of a command.
 

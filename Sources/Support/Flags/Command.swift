@@ -129,9 +129,9 @@ extension Command {
     public enum Request {
         /// A command to run, with warnings such as for flags that have no effect.
         case run(any Runnable, notes: [String])
-        /// Help text requested with the `help` command.
+        /// Help text requested with `-h` or the `help` command.
         case manual(String)
-        /// Help text for `-h` or a missing subcommand.
+        /// Help text in place of a missing subcommand, which is an error.
         case help(String)
     }
 
@@ -175,7 +175,8 @@ extension Command {
             flags = FlagReader(rest)
             if let problem = flags.problem { throw UsageError(problem) }
         }
-        return .help(HelpText(self, path: path, flags.entries, columns: columns).text)
+        let text = HelpText(self, path: path, flags.entries, columns: columns).text
+        return flags.asksForHelp ? .manual(text) : .help(text)
     }
 
     /// Separates the subcommand name from all other arguments, including flags that precede it.
