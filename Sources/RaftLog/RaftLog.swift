@@ -41,6 +41,10 @@ public final class RaftLog: Sendable {
         case existing
         /// Opens the log read-only.
         case inspection
+        /// Opens the log read-only and without the directory's lock, so its master may be running.
+        case observation
+
+        var isReadOnly: Bool { self == .inspection || self == .observation }
     }
 
     /// Opens and verifies the log, creating it if the directory is empty or missing.
@@ -59,7 +63,7 @@ public final class RaftLog: Sendable {
         } else {
             guard Self.holdsMaster(directory, disk) else { throw .blankDirectory(directory) }
         }
-        let lock = try Self.takeLock(directory)
+        let lock = opening == .observation ? nil : try Self.takeLock(directory)
         let identity = try Identity.load(directory, disk)
         let environment = try Self.open(directory, identity, opening)
         let tables = try Self.tables(of: environment)
@@ -69,7 +73,7 @@ public final class RaftLog: Sendable {
             throw Self.lost(identity, "\(environment.path) contains no Raft node")
         }
         if let version, version < Schema.version {
-            guard opening != .inspection else {
+            guard !opening.isReadOnly else {
                 throw .olderVersion(path: environment.path, version: version)
             }
             try contents.upgrade()
@@ -82,7 +86,7 @@ public final class RaftLog: Sendable {
         if let identity { try Self.compare(identity, current, directory) }
         if version != nil { _ = try contents.image() }
         // This also repairs the `IDENTITY` file after a crash that updated only the log.
-        if identity != current, opening != .inspection { try current.store(directory, disk) }
+        if identity != current, !opening.isReadOnly { try current.store(directory, disk) }
         self.directory = directory
         self.environment = environment
         self.tables = tables
@@ -174,9 +178,10 @@ extension RaftLog {
         options.mapSize = 1 << 30
         options.maxMapSize = 1 << 36
         options.createIfMissing = identity == nil && opening == .start
-        options.readOnly = opening == .inspection
-        options.role = opening == .inspection ? .guest : .owner
-        options.verifiesPages = true
+        options.readOnly = opening.isReadOnly
+        options.role = opening.isReadOnly ? .guest : .owner
+        // That check reads the file outside a transaction, so a writer would make it look damaged.
+        options.verifiesPages = opening != .observation
         let path = directory + "/data.mdb"
         do throws(LMDBError) {
             return try Environment(path: path, options: options)

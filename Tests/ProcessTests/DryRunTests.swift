@@ -10,7 +10,8 @@ import Testing
     private static let exempt: Set = [
         "server", "master", "volume", "version", "compare", "cluster status", "collection list",
         "collection rules", "cat", "stat",
-        "volume list", "volume files", "volume verify", "raft list", "raft status", "backup list",
+        "volume list", "volume files", "volume verify", "raft list", "raft status", "raft log",
+        "backup list",
         "backup verify", "index stats", "index list", "index get", "index verify", "config service",
         "config server", "config master", "config volume", "completion bash", "completion zsh",
         "completion fish", "mirror run", "mirror status", "tier list", "s3", "config s3",
@@ -198,7 +199,8 @@ import Testing
         let master = try #require(cluster.master.address("master")).replacing("http://", with: "")
         try preview("raft remove", master, says: "last voter", code: 1)
         try preview("raft transfer", "", says: "another voter", code: 1)
-        try preview("compact", "-dir=\(cluster.directory(0)) 1", says: "would keep", code: 78)
+        try preview(
+            "compact", "-dir=\(cluster.directory(0)) -force 1", says: "would keep", code: 78)
     }
 
     private func previewObstacles(_ server: String, fid: String) throws {
@@ -222,7 +224,8 @@ import Testing
     private func previewOffline() throws {
         let data = "-dir=\(cluster.directory(1))"
         let master = "-mdir=\(root)/m"
-        try preview("compact", "\(data) 1-2", says: "volume 2: would keep 0 files")
+        try preview("compact", "\(data) 1-2", says: "volume 2: would be skipped: it has no garbage")
+        try preview("compact", "\(data) -force 1-2", says: "volume 2: would keep 0 files")
         try preview("fix", data, says: "the index of 1 file would be rebuilt")
         try preview("index export", "\(data) -offsetBytes=4", says: "a_1.idx: would be")
         try preview("index export", "\(data) -collection=b", says: "b_2.idx: would be")

@@ -1,7 +1,7 @@
 public import Raft
 import Platform
 
-/// The readable state of a stopped master's directory.
+/// The readable state of a master's directory.
 public struct OfflineStatus: Sendable {
     /// The inspected directory.
     public let directory: String
@@ -50,9 +50,17 @@ extension OfflineStatus.Contents {
         image = try log.load()
         nodeState = log.nodeState
         hardState = image.hardState
-        firstIndex = try log.firstIndex
-        (lastIndex, lastTerm) = try log.last
         snapshotIndex = image.snapshot?.index ?? 0
+        // The image comes from one transaction, so these agree with it even while the master runs.
+        if let first = image.entries.first, let last = image.entries.last {
+            firstIndex = first.index
+            lastIndex = last.index
+            lastTerm = last.term
+        } else {
+            firstIndex = snapshotIndex + 1
+            lastIndex = snapshotIndex
+            lastTerm = image.snapshot?.term ?? 0
+        }
         (membership, membershipIndex) = image.newestMembership
         advertise = try log.advertise
         hints = try log.hints()
@@ -76,8 +84,19 @@ extension RaftOffline {
     /// Throws `.inUse` or `.blankDirectory`. Other errors are returned in
     /// ``OfflineStatus/problem``.
     public static func status(_ directory: String) throws(RaftLogError) -> OfflineStatus {
+        try status(directory, .inspection)
+    }
+
+    /// Inspects a directory like ``status(_:)``, but takes no lock, so its master may run or start meanwhile.
+    package static func observe(_ directory: String) throws(RaftLogError) -> OfflineStatus {
+        try status(directory, .observation)
+    }
+
+    private static func status(_ directory: String, _ opening: RaftLog.Opening) throws(RaftLogError)
+        -> OfflineStatus
+    {
         do throws(RaftLogError) {
-            let log = try RaftLog(directory: directory, .inspection)
+            let log = try RaftLog(directory: directory, opening)
             defer { log.close() }
             return OfflineStatus(
                 directory: directory, node: log.nodeName,

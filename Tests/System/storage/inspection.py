@@ -54,7 +54,7 @@ class Inspection(unittest.TestCase):
         self.flags = [f"-dir={self.data}", f"-dir.idx={self.index}"]
         self.cluster = Cluster(WEED, self.root, timeout=60)
         self.addCleanup(self.cluster.close)
-        self.master, self.volume = self.cluster.free_port(), self.cluster.free_port()
+        self.master, self.volume, self.metrics = (self.cluster.free_port() for _ in range(3))
         self.server = Node([], self.data, self.master)
         self.cluster.nodes = self.cluster.servers = [self.server]
 
@@ -62,7 +62,7 @@ class Inspection(unittest.TestCase):
         """Returns the id of a first upload. The server has a process group, because `unshare` passes no signal on."""
         self.server.start(["setsid", "env", "-C", self.root, *prefix, *as_user(user), self.cluster.weed, "server", "-ip=127.0.0.1",
                            f"-dir={self.data}", "-volume.max=40", f"-volume.dir.idx={self.index}",
-                           f"-master.port={self.master}", f"-volume.port={self.volume}"])
+                           f"-master.port={self.master}", f"-volume.port={self.volume}", f"-metricsPort={self.metrics}"])
         return self.cluster.wait("an upload", self.upload)
 
     def stop(self):
@@ -143,6 +143,50 @@ class Inspection(unittest.TestCase):
         results = json.loads(self.weed("index", "verify", *self.flags, "-o", "json", code=1))
         self.assertEqual([one["volume"] for one in results if "error" in one], [int(fid.split(",")[0])])
         self.assertEqual(len(results), len(report))
+
+    def test_compact_skips_a_volume_with_too_little_garbage(self):
+        def compact(*flags):
+            """Returns whether the volume was rewritten, which the preview must have known."""
+            words = "compact", *self.flags, f"-volumeId={fid.split(',')[0]}", *flags
+            preview, before = self.weed(*words, "-dryRun"), data.stat().st_ino
+            result = json.loads(self.weed(*words, "-o", "json"))
+            self.assertEqual([result["isSkipped"], "would be skipped" in preview], [data.stat().st_ino == before] * 2)
+            return not result["isSkipped"]
+
+        self.start()
+        fid = self.assign(10)
+        for number in range(10):
+            self.upload(f"{fid}_{number}", os.urandom(10_000))
+        for number in range(4):
+            self.request(self.volume, "DELETE", f"/{fid}_{number}")
+        self.stop()
+        data = self.data / f"pics_{fid.split(',')[0]}.dat"
+        self.weed("compact", *self.flags, "-garbageThreshold=30", code=2)
+        self.assertEqual([compact("-garbageThreshold=0.5"), compact("-garbageThreshold=0.3"), compact(), compact("-force")],
+                         [False, True, False, True])
+
+    def test_the_raft_log_is_read_while_the_master_runs(self):
+        def entries(*flags):
+            return json.loads(self.weed("raft", "log", f"-mdir={self.data}", "-o", "json", *flags))["entries"]
+
+        def metric(name):
+            lines = self.request(self.metrics, "GET", "/metrics").decode().splitlines()
+            return float(next(line for line in lines if line.startswith(f"{name} ")).split()[1])
+
+        self.start()
+        self.commit(3)
+        running = entries()
+        self.assertEqual([entry["index"] for entry in running], list(range(1, len(running) + 1)))
+        self.assertEqual((running[0]["type"], len(running[0]["members"])), ("genesis", 1))
+        self.assertEqual((metric("weed_raft_has_leader"), metric("weed_raft_term")), (1, running[-1]["term"]))
+        self.assertGreaterEqual(metric("weed_raft_last_index"), len(running))
+        text = self.weed("raft", "log", f"-mdir={self.data}")
+        for expected in f"voter 127.0.0.1:{self.master}", "allocate 1 volume id", "of scratch":
+            self.assertIn(expected, text)
+        self.assertIn(f"127.0.0.1:{self.master}", self.weed("raft", "status", f"-mdir={self.data}"))
+        self.stop()
+        self.assertEqual([entry["content"] for entry in entries("-from=3")][:len(running) - 2], [entry["content"] for entry in running[2:]])
+        self.weed("raft", "log", f"-mdir={self.index}", code=78)
 
     def test_a_missing_data_file_is_not_overlooked(self):
         data = self.data / f"pics_{self.start().split(',')[0]}.dat"
@@ -255,9 +299,9 @@ class Inspection(unittest.TestCase):
         for path in self.data.glob("*.dat"):
             path.chmod(0o640)
         commands = [("index", "verify", *self.flags), ("raft", "status", f"-mdir={self.data}"),
-                    ("compact", *self.flags), ("index", "export", *self.flags, "-offsetBytes=4"),
+                    ("compact", *self.flags, "-force"), ("index", "export", *self.flags, "-offsetBytes=4"),
                     ("index", "export", *self.flags, f"-volumeId={fid.split(',')[0]}", f"-o={self.index}/x.idx"),
-                    ("compact", self.flags[0])]
+                    ("compact", self.flags[0], "-force"), ("raft", "log", f"-mdir={self.data}")]
         for command in commands:
             for path in [*self.data.rglob("*lock"), *self.index.glob("*lock")]:
                 path.unlink()

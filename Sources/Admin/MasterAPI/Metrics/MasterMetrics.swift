@@ -5,7 +5,6 @@ package import Metrics
 import Model
 import Pages
 import Platform
-import Raft
 import ReplicaControl
 import Synchronization
 
@@ -33,10 +32,7 @@ package struct MasterMetrics: Sendable {
         text.gauge("SeaweedFS_master_is_leader", "1 if this master is the leader, otherwise 0.") {
             $0.add(isLeading ? 1 : 0)
         }
-        text.histogram(
-            "weed_raft_commit_seconds", "Time to commit a Raft proposal."
-        ) { $0.add(core.commitTimes) }
-        Self.write(core.raftStatus.timing, to: &text)
+        RaftMetrics(core: core).write(to: &text)
         core.counters.write(overflows: core.watcherOverflows, to: &text)
         guard isLeading else { return }
         var short: [LayoutKey: Int] = [:]
@@ -76,23 +72,6 @@ package struct MasterMetrics: Sendable {
             "weed_cluster_healthy", "1 if weed cluster status finds no problem, otherwise 0."
         ) {
             $0.add(HealthIssues(core: core).all(cluster).allSatisfy { $0.effect == .note } ? 1 : 0)
-        }
-    }
-
-    private static func write(_ timing: RaftTiming, to text: inout MetricsText) {
-        text.gauge("weed_raft_disk_slow", "1 while writes of the Raft log take 250 ms or more.") {
-            $0.add(timing.isDiskSlow ? 1 : 0)
-        }
-        let times = [
-            (
-                "sync", "The slowest recent write of the Raft log, one under way included.",
-                max(timing.sync, timing.pendingWrite)
-            ),
-            ("network_delay", "The longest recent delay between masters.", timing.network),
-            ("election_timeout", "The election timeout in effect.", timing.electionTimeout),
-        ]
-        for (name, help, time) in times {
-            text.gauge("weed_raft_\(name)_seconds", help) { $0.add(Double(time) / 1000) }
         }
     }
 

@@ -15,15 +15,16 @@ enum RaftCommand {
 
             weed raft list -master=localhost:9333
 
-            list, add, remove and transfer contact a running master. status, readdress, reset, \
-            recover and adopt work on the directory of a stopped master, and lock it.
+            list, add, remove and transfer contact a running master. status and log read a master's \
+            directory at any time. readdress, reset, recover and adopt need that master to be stopped.
             """,
         commands: [
             List.command, Add.command, Remove.command, Transfer.command, Status.command,
+            Log.command,
             Readdress.command, Reset.command, Recover.command, Adopt.command,
         ])
 
-    /// The directory of a stopped master.
+    /// The directory of a master.
     struct MasterOnDisk {
         let directory: String
 
@@ -40,6 +41,24 @@ enum RaftCommand {
         /// Reads the state without changing it; throws while the master runs.
         func status() throws(CommandFailure) -> OfflineStatus {
             try CommandFailure.passing { () throws(RaftLogError) in try RaftOffline.status(raft) }
+        }
+
+        /// Reads the state without changing it, also while the master runs.
+        func currentStatus() throws(CommandFailure) -> OfflineStatus {
+            guard RaftLog.hasState(in: directory) else {
+                throw .state(
+                    "\(RaftLogError.blankDirectory(raft)); give a master's -mdir, or ask a running cluster with `weed raft list`"
+                )
+            }
+            return try CommandFailure.passing { () throws(RaftLogError) in
+                // With the lock, the check covers LMDB's pages too.
+                do throws(RaftLogError) {
+                    return try RaftOffline.status(raft)
+                } catch {
+                    guard case .inUse = error else { throw error }
+                    return try RaftOffline.observe(raft)
+                }
+            }
         }
 
         /// Returns the master's id and log, or throws if any of `members` is unknown to it.

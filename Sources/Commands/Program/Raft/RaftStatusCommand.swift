@@ -12,7 +12,7 @@ extension RaftCommand {
     struct Status: Runnable {
         static let command = Command(
             "status",
-            "Show and verify a stopped master's Raft log, read-only. Exits with 78 if it is "
+            "Show and verify a master's Raft state, read-only. Exits with 78 if it is "
                 + "unusable.", Status.init)
 
         let master: MasterOnDisk
@@ -24,16 +24,7 @@ extension RaftCommand {
         }
 
         func run() throws {
-            let status: OfflineStatus
-            do throws(CommandFailure) {
-                status = try master.status()
-            } catch {
-                guard error.isPermanent, !RaftLog.hasState(in: master.directory) else {
-                    throw error
-                }
-                throw CommandFailure.state(
-                    "\(error.description); for running masters, use `weed raft list`")
-            }
+            let status = try master.currentStatus()
             var lines = [
                 "directory \(status.directory)",
                 "  node      \(status.node ?? "unknown")",
