@@ -14,6 +14,18 @@ struct FoundLeader: Sendable {
     /// A counter that increases each time an operator recovers the masters; unrelated to volume
     /// recovery numbers.
     var recoveryNumber: UInt64 = 0
+    /// The master that has named the leader.
+    var source: PeerAddress?
+
+    /// What to add to a failure, if the leader has an address that may mean another machine here.
+    var advice: String {
+        guard let source, HostPort.isLoopback(address.host), !HostPort.isLoopback(source.host)
+        else {
+            return ""
+        }
+        return
+            "; \(source) says that its leader is \(address): restart that master with -ip=<its address>"
+    }
 }
 
 /// The result of a search for the leader.
@@ -70,7 +82,7 @@ extension HeartbeatClient {
                 }
             }
             redirections = 0
-            left(end.problem)
+            left(end.problem + (end.wasMember ? "" : leader.advice))
             // An established stream broke. Retry at once, as there may be a new leader.
             if wasSteady, !end.isDuplicate { continue }
             if end.isDuplicate {
@@ -247,7 +259,8 @@ extension HeartbeatClient {
             throw PeerError(.failed, "\(master) has no leader")
         }
         return FoundLeader(
-            address: leader, topologyID: topologyID, recoveryNumber: response.topologyEpoch)
+            address: leader, topologyID: topologyID, recoveryNumber: response.topologyEpoch,
+            source: master)
     }
 
     /// Returns this server's cluster id or, if it has none yet, the id reported with `leader`.

@@ -47,6 +47,11 @@ struct MasterRPC: RPCService {
             core.mayJoin(context.caller)
         {
             core.serverContacts.wrappingAdd(1, ordering: .relaxed)
+            if HostPort.isOnlyHere(core.advertised), case let address = context.caller.address,
+                !HostPort.isLoopback(address), !core.policy.isOwn(address)
+            {
+                core.misdirectedServers.note(address)
+            }
         }
         return .with {
             let gateway = core.configuration.metricsGateway

@@ -73,8 +73,9 @@ extension MasterCore {
         return takeoverTime.map(recent.contains) == true ? .migrating : .inherited
     }
 
-    /// The health issues that list the servers and recent callers that are not admitted.
+    /// The health issues that list who is not admitted, and the servers that admit nobody.
     package var accessIssues: [HealthIssue] {
-        JoinGuard(self).issues + unlistedCallers.healthIssues(policy, enforcement ?? .all)
+        JoinGuard(self).issues + ClosedServers.issues(in: topology, policy)
+            + unlistedCallers.healthIssues(policy, enforcement ?? .all)
     }
 }

@@ -21,6 +21,7 @@ package final class MasterCore: Sendable {
     /// The recent log messages, for the status page.
     package let events: EventLog
     package let counters = MasterCounters()
+    package let misdirectedServers = MisdirectedServers()
     let shared: SharedState
     /// Whether this master is the leader; atomic because every request reads it.
     let leading = Atomic(false)

@@ -79,6 +79,13 @@ public struct AccessPolicy: Sendable {
         }
     }
 
+    /// Returns whether some caller on another machine may upload; over HTTPS, it can have a certificate.
+    package func takesRemoteUploads(servesHTTPS: Bool) -> Bool {
+        guard hasWhiteList else { return isInsecure || servesHTTPS || writeTokens.isRequired }
+        return takesPublicUploads
+            || !whiteList.hasOnly { $0.isLoopback || InterfaceAddresses.contains($0) }
+    }
+
     /// Returns advice on how to admit a refused caller; `server` is `master` or `volume server`.
     public func remedy(on server: String) -> String {
         hasWhiteList

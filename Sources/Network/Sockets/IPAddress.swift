@@ -37,9 +37,9 @@ public struct IPAddress: Sendable, Hashable {
 
 /// A range of addresses: `10.0.0.0/8`, or one address.
 public struct IPNetwork: Sendable, Hashable {
-    private let first: IPAddress
+    let first: IPAddress
     /// The prefix length, relative to the 128-bit form of the address.
-    private let bits: Int
+    let bits: Int
 
     /// Parses an address or CIDR range; `localhost` means 127.0.0.1.
     public init?(_ text: String) {

@@ -8,6 +8,11 @@ public struct NetworkList: Sendable {
     /// Whether the list has no entries.
     public var isEmpty: Bool { networks.isEmpty }
 
+    /// Returns whether every entry is a loopback network, or a single address for which `isOwn` holds.
+    package func hasOnly(_ isOwn: (IPAddress) -> Bool) -> Bool {
+        networks.allSatisfy { ($0.bits == 128 || $0.first.isLoopback) && isOwn($0.first) }
+    }
+
     /// Returns whether the list allows `address`, or `nil` if the list is empty.
     public func admits(_ address: IPAddress?) -> Bool? {
         guard !networks.isEmpty else { return nil }

@@ -24,7 +24,8 @@ extension ServerCondition {
         new.security = SecurityStatus(
             hasFailedReload: message.isReloadFailing,
             hasExpiringCertificate: message.isCertificateExpiring,
-            takesPublicUploads: message.takesPublicUploads)
+            takesPublicUploads: message.takesPublicUploads,
+            takesOnlyLocalUploads: message.takesOnlyLocalUploads)
         new.clock.lead = min(max(message.clockLeadSeconds, -Self.clockLimit), Self.clockLimit)
         new.clock.jump = min(max(message.clockJumpSeconds, 0), Self.clockLimit)
         new.clock.isIndependent = message.isClockIndependent
@@ -48,6 +49,7 @@ extension ServerCondition {
         message.isReloadFailing = security.hasFailedReload
         message.isCertificateExpiring = security.hasExpiringCertificate
         message.takesPublicUploads = security.takesPublicUploads
+        message.takesOnlyLocalUploads = security.takesOnlyLocalUploads
         message.clockLeadSeconds = clock.lead
         message.clockJumpSeconds = clock.jump
         message.isClockIndependent = clock.isIndependent

@@ -174,7 +174,9 @@ extension VolumeService {
         condition.security = SecurityStatus(
             hasFailedReload: configuration.access.hasFailedReload,
             hasExpiringCertificate: configuration.access.hasExpiringCertificate,
-            takesPublicUploads: policy.takesPublicUploads)
+            takesPublicUploads: policy.takesPublicUploads,
+            takesOnlyLocalUploads: !policy.takesRemoteUploads(
+                servesHTTPS: TLSEndpoint.volumeHTTP.policy.context != nil))
         condition.clock = clockWatch.status
         condition.savedRecords = savedRecords.reported
         condition.tierWarnings = shards.tierWarnings

@@ -191,6 +191,34 @@ def behind_proxy(lab):
     assert [gateway["address"] for gateway in gateways] == [f"{NEAR}:8333"], gateways
 
 
+def first_cluster(lab):
+    """Status names what keeps a second machine from working: a stored `localhost`, and a volume server without a white list."""
+    def trouble(title):
+        troubles = lab.http("GET", f"http://{NEAR}:9333/cluster/report").json().get("troubles", [])
+        return next((one for one in troubles if title in one["title"]), None)
+
+    def restart(name, *words, far=False):
+        if name in lab.named:
+            lab.named[name].kill()
+        lab.launch_exactly(name, [WEED, name, *words], far=far)
+    listed = "-whiteList=192.0.2.0/24"
+    master, volume = ("master", "-mdir=.", listed), ("volume", "-dir=.", f"-ip={FAR}", f"-mserver={NEAR}:9333")
+    restart(*master, "-ip=localhost")
+    lab.wait("a leader", lambda: lab.http("GET", f"http://{LOCAL}:9333/cluster/status").json().get("IsLeader"))
+    restart(*master), restart(*volume, far=True)
+    assert "-ip=" in lab.wait("the stored address", lambda: trouble("cannot join a master at localhost:9333"))["remedy"]
+    lab.wait("the volume server's advice", lambda: "restart that master with -ip=" in lab.log("volume"))
+    shown = subprocess.check_output([WEED, "config", *master], cwd=lab.place("master"), text=True)
+    assert [line.split()[1] for line in shown.splitlines() if line.startswith("ip ")] == ["localhost"], shown
+
+    restart(*master, f"-ip={NEAR}")
+    closed = lab.wait("the closed server", lambda: trouble("only from their own machine"))
+    assert (closed["effect"], closed["reasons"]) == ("unwritable", [f"{FAR}:8080"]) and not trouble("cannot join"), closed
+    restart(*volume, listed, far=True)
+    lab.wait("an upload", lambda: lab.http("PUT", lab.assign()[1], b"data").status == 201)
+    assert not trouble("only from their own machine")
+
+
 def strangers(lab):
     """A cluster keeps the servers that it knows, names those that are not admitted, and takes no other."""
     def troubles():
@@ -580,5 +608,5 @@ def main(*functions, needs_seaweedfs=False):
 
 
 if __name__ == "__main__":
-    main(joining, s3_port_alone, behind_proxy, strangers, warning_period, migration_ends, bucket_names, lent_addresses, many_connections,
-         lost_master, token_holder, token_limits, rotation, commands, gateways, needs_seaweedfs=True)
+    main(joining, s3_port_alone, behind_proxy, first_cluster, strangers, warning_period, migration_ends, bucket_names, lent_addresses,
+         many_connections, lost_master, token_holder, token_limits, rotation, commands, gateways, needs_seaweedfs=True)

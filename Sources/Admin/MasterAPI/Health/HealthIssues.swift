@@ -21,7 +21,8 @@ struct HealthIssues {
     func all(_ view: ClusterView, _ survey: LeaderSurvey?) -> [HealthIssue] {
         directoryIssues(view.masters) + peerHealthIssues + failedReloads(view)
             + clusterIssues(view, survey)
-            + core.accessIssues + expiringCertificates(view)
+            + core.accessIssues + core.misdirectedServers.issues(advertised: core.advertised)
+            + expiringCertificates(view)
             + ClusterClocks(
                 view.leader?.view.topology, followers: core.followers.reports,
                 gateways: view.leader?.view.gateways ?? []
@@ -70,21 +71,6 @@ struct HealthIssues {
                 "Clients and volume servers are sent to that address. Check its `-ip` and `-ip.bind`, "
                 + "DNS and firewalls.")
         return [split, unreachable].filter { !$0.reasons.isEmpty }
-    }
-
-    /// Warns of masters that know their cluster only from their disks.
-    private func rejoinWarnings(_ view: MastersView) -> [HealthIssue] {
-        let reasons = core.peerIssues.filter { $0.kind == .uselessPeers }.map(\.text).sorted()
-        guard !reasons.isEmpty else { return [] }
-        let all = core.masters.masterAddresses(of: view.raftStatus).map(\.description)
-        return [
-            HealthIssue(
-                .note, "A master may not find this cluster again if it loses its disks",
-                reasons: reasons,
-                remedy:
-                    "Set its `peers` under `[master]` to `\(all.joined(separator: ","))`, or pass "
-                    + "that as `-peers` or `-master.peers`. This note ends with its next restart.")
-        ]
     }
 
     private func failedReloads(_ view: ClusterView) -> [HealthIssue] {
@@ -158,7 +144,7 @@ struct HealthIssues {
         var all =
             first + advice.volumes + leader.view.unknownServers + told + unplaced + forecasts
             + RuleSurvey(leader.view).issues(advice) + SpaceIssues(advice: advice).all
-        all += survey.summary.buckets.issues(advice) + backups + rejoinWarnings(view.masters)
+        all += survey.summary.buckets.issues(advice) + backups
         return all.filter { $0.effect != .note } + all.filter { $0.effect == .note }
     }
 
@@ -224,11 +210,15 @@ struct HealthIssues {
 
     private func noServer(_ view: LeaderView) -> HealthIssue {
         let start = "`weed volume -dir=<directory> -master=\(core.advertised.shellWord)`"
+        let elsewhere =
+            HostPort.isOnlyHere(core.advertised)
+            ? "For other machines, first restart this master with `-ip=<its address>` and a `-whiteList`."
+            : "On another machine, the master and that server need a `-whiteList` that has both."
         let reasons = view.foreignClusterRefusal.map { [$0] } ?? []
         guard view.topology.acceptedVolumeID > 0 else {
             return HealthIssue(
                 .attention, "Next step: start a volume server to store files", reasons: reasons,
-                remedy: "On this machine, or any that can reach it: \(start)")
+                remedy: "On this machine: \(start). \(elsewhere)")
         }
         return HealthIssue(
             .unreadable, "No volume server is connected", reasons: reasons,

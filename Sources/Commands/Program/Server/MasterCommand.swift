@@ -33,6 +33,8 @@ struct MasterCommand: Runnable, ServerRunnable {
 
     func check() throws { _ = try settings() }
 
+    func masterDirectory() throws -> String? { try settings().1.directory }
+
     /// Validates the flags, and returns the settings that they specify.
     func settings() throws -> (ProcessSettings, MasterSettings) {
         let process = try ProcessSettings(process)

@@ -55,6 +55,8 @@ struct ServerCommand: Runnable, ServerRunnable {
         if ProcessSetup.ownDisk == nil { _ = try ServerConfiguration(self) }
     }
 
+    func masterDirectory() throws -> String? { try ServerConfiguration(self).master.directory }
+
     func run() throws {
         if let path = ProcessSetup.ownDisk { return try DiskServer.run(path, self) }
         let configuration = try ServerConfiguration(self)

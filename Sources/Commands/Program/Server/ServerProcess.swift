@@ -171,8 +171,11 @@ protocol ServerRunnable {
     var process: ProcessFlags { get }
     /// The flags of its S3 gateway, if it has one.
     var gatewayFlags: GatewayFlags? { get }
+    /// Returns the directory of its master, if it has one.
+    func masterDirectory() throws -> String?
 }
 
 extension ServerRunnable {
     var gatewayFlags: GatewayFlags? { nil }
+    func masterDirectory() throws -> String? { nil }
 }

@@ -3,6 +3,9 @@ import CommandSupport
 import Flags
 import FoundationEssentials
 import Glibc
+import Model
+import Platform
+import RaftLog
 import ReplicaControl
 import Security
 
@@ -88,6 +91,21 @@ private struct ShownSettings: Runnable {
 
     func check() throws { try task.check() }
 
+    /// Returns the row for the address that a master without `-ip` takes from its directory.
+    private func storedAddress() throws -> (name: String, value: String, source: String)? {
+        guard task.process.ip == nil, let directory = try task.masterDirectory(),
+            let record = try? RaftOffline.observe(directory + "/raft").log?.advertise,
+            let host = HostPort(record.address)?.host,
+            // A master replaces an address that it had detected, and that the machine has lost.
+            record.source != .guess || OwnAddresses.replacement(for: host) == nil
+        else { return nil }
+        // The volume server of `weed server` does not use the stored address.
+        return (
+            task is MasterCommand ? "ip" : "master.address", host,
+            "stored in \(directory); -ip replaces it"
+        )
+    }
+
     func run() throws {
         if task.process.optionsPath == nil, let service = try? InstalledService() {
             Terminal.error(
@@ -127,12 +145,14 @@ private struct ShownSettings: Runnable {
         let names = (AccessSettings.names + TLSConfiguration.names + TierSettings.names).filter {
             security[$0] != nil && !given.contains($0)
         }
-        let settings = self.settings.filter { !names.contains($0.name) }
+        let stored = try storedAddress()
+        let settings = self.settings.filter { !names.contains($0.name) && $0.name != stored?.name }
         // These are the settings from `security.toml`, each with its value and its source.
         var more = names.map { name in
             let value = AccessSettings.isSecret(name) ? "(hidden)" : security[name] ?? ""
             return (name, value, security.source(of: name))
         }
+        if let stored { more.append((stored.name, stored.value, stored.source)) }
         let source = security.path == nil ? SecurityFile.summary(of: security) : "found by search"
         more.append(("security.file", security.path ?? "none", source))
         switch format {

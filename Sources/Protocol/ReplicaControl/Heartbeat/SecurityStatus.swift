@@ -8,13 +8,16 @@ package struct SecurityStatus: Sendable, Equatable {
     ///
     /// Masters do not report this.
     package let takesPublicUploads: Bool
+    /// Whether no caller on another machine can upload to the server; masters do not report this either.
+    package let takesOnlyLocalUploads: Bool
 
     package init(
         hasFailedReload: Bool = false, hasExpiringCertificate: Bool = false,
-        takesPublicUploads: Bool = false
+        takesPublicUploads: Bool = false, takesOnlyLocalUploads: Bool = false
     ) {
         self.hasFailedReload = hasFailedReload
         self.hasExpiringCertificate = hasExpiringCertificate
         self.takesPublicUploads = takesPublicUploads
+        self.takesOnlyLocalUploads = takesOnlyLocalUploads
     }
 }

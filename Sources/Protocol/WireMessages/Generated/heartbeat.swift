@@ -80,6 +80,7 @@ public struct MasterPb_Heartbeat: WireMessage {
     public var isCertificateExpiring = false
     public var takesPublicUploads = false
     public var tierWarnings: [String] = []
+    public var takesOnlyLocalUploads = false
     public var diskDevice: String {
         get { _diskDevice ?? "" }
         set { _diskDevice = newValue }
@@ -150,6 +151,7 @@ public struct MasterPb_Heartbeat: WireMessage {
         case 1081: try reader.read(&isCertificateExpiring)
         case 1082: try reader.read(&takesPublicUploads)
         case 1083: try reader.read(&tierWarnings)
+        case 1084: try reader.read(&takesOnlyLocalUploads)
         case 1090: try reader.read(&_diskDevice)
         case 1091: try reader.read(&diskHoldsMaster)
         default: reader.keep()
@@ -214,6 +216,7 @@ public struct MasterPb_Heartbeat: WireMessage {
         writer.write(1081, isCertificateExpiring)
         writer.write(1082, takesPublicUploads)
         writer.write(1083, tierWarnings)
+        writer.write(1084, takesOnlyLocalUploads)
         writer.write(1090, _diskDevice)
         writer.write(1091, diskHoldsMaster)
     }
