@@ -185,6 +185,9 @@ def full() -> list[Step]:
             "procedures": "Tests/System/operations/procedures.py --only server_down,damaged_file",
             "remedies": "Tests/System/operations/remedies.py --only table,merged_after_restore,damaged_file,lost_part",
             "stored-formats": "Tests/System/storage/stored_formats.py",
+            # These two share a Python environment, so they must not install it at the same time.
+            "master-format": "Tests/System/storage/master_format.py",
+            "guides": "Tests/System/operations/guides.py",
             "s3": "Tests/System/s3/s3.py --only objects,bodies,keys,isolation,outage,secure,startup,restored,undeleted,repaired,stored,stored_tags",
             "s3-protocol": "Tests/System/s3/s3_protocol.py --only urls,forms,cors,public,refusals,checksums,expiry,images,client",
             "s3-clients": "Tests/System/s3/s3_clients.py --only aws,boto3,examples",
