@@ -7,6 +7,7 @@ import statistics
 import subprocess
 import sys
 
+import failover_report
 import s3_report
 from chart import Bar, svg
 
@@ -49,18 +50,21 @@ def table(header, rows):
     return lines + ["| " + " | ".join(row) + " |" for row in rows] + [""]
 
 
-def machine(directory):
+def hardware(directory):
     """What it was measured on."""
     model = next((line.split(":")[1].strip() for line in open("/proc/cpuinfo")
                   if line.startswith("model name")), platform.machine())
     memory = next(int(line.split()[1]) for line in open("/proc/meminfo")) // (1 << 20)
     filesystem = subprocess.run(["df", "--output=fstype", directory],
                                 capture_output=True, text=True).stdout.split()[-1]
-    wrk = subprocess.run(["wrk", "-v"], capture_output=True, text=True)
-    version = (wrk.stdout + wrk.stderr).split("Copyright")[0].strip()
     return [f"{os.cpu_count()} cores, {model}, {memory} GiB of memory",
-            f"Linux {platform.release()}, data on {filesystem}",
-            f"{version}"]
+            f"Linux {platform.release()}, data on {filesystem}"]
+
+
+def machine(directory):
+    """The hardware, and the version of the load generator."""
+    wrk = subprocess.run(["wrk", "-v"], capture_output=True, text=True)
+    return [*hardware(directory), (wrk.stdout + wrk.stderr).split("Copyright")[0].strip()]
 
 
 def comparison(run, peer):
@@ -111,14 +115,27 @@ def sections(run):
 def headlines(run):
     """The README's table."""
     def rates(title):
-        return [number(run["rows"][title][side]["median"]) for side in ("weed", "SeaweedFS")]
+        return [number(run["rows"][title][side]["median"]) for side in ("weed", "SeaweedFS")] + ["–"]
+
+    def failover(event):
+        weed, seaweedfs, etcd, tuned = (failover_report.cell(run.get("failover"), store, event) for store in failover_report.STORES)
+        return [weed, seaweedfs, f"etcd {etcd}, or {tuned} with weed's timeouts"]
+
+    def s3(title, unit=""):
+        cells = run.get("s3", {}).get("one-server", {}).get("rows", {}).get(title, {})
+        shown = {name: number(value) + unit for name, value in cells.items() if value is not None}
+        return [shown.get("weed", "–"), shown.get("SeaweedFS", "–"), ", ".join(f"{name} {shown[name]}" for name in ("MinIO", "Garage") if name in shown) or "–"]
 
     version = re.search(r"\d+\.\d+", run["versions"]["SeaweedFS"])[0]
-    return table(["Workload", "weed", f"SeaweedFS {version}"], [
-        ["1 KB cached reads per second", *rates("1 KB read")],
-        ["1 KB synced writes per second (weed's default)", *rates("1 KB write, both sync")],
-        ["1 KB unsynced writes per second (SeaweedFS's default)", *rates("1 KB write, neither syncs")],
-        ["Memory after the benchmark", *(f"{number(run['memory_mb'][side])} MB" for side in ("weed", "SeaweedFS"))]])
+    return table(["Measure", "weed", f"SeaweedFS {version}", "Others"], [
+        ["Next write after the leader is killed", *failover(failover_report.KILLED)],
+        ["Next write after the leader freezes", *failover(failover_report.FROZEN)],
+        ["Cached reads by id, per second", *rates("1 KB read")],
+        ["Synced writes by id, per second (weed's default)", *rates("1 KB write, both sync")],
+        ["Unsynced writes by id, per second (SeaweedFS's default)", *rates("1 KB write, neither syncs")],
+        ["S3 gets per second", *s3("Get 1 KB, per second")],
+        ["S3 puts per second", *s3("Put 1 KB, per second")],
+        ["Peak memory with small S3 objects", *s3("Peak memory with small objects, MB", " MB")]])
 
 
 def stored(path=RESULTS):
@@ -129,7 +146,7 @@ def stored(path=RESULTS):
 
 
 def save(run, path=RESULTS):
-    """Keeps what `run` lacks, because the S3 benchmark and the one by file id share the file."""
+    """Keeps what `run` lacks, because several benchmarks share the file."""
     text = json.dumps(stored(path) | run, indent=1) + "\n"
     with open(path, "w", encoding="utf-8") as file:
         file.write(text)
@@ -169,6 +186,9 @@ def generated():
         missing = [f"No run is recorded. `tools/benchmark s3 --only {shape}` measures this.", ""]
         page[shape] = s3_report.summary(result["rows"]) if result else missing
         details[shape] = [*origin(result), "", *s3_report.details(result["rows"])] if result else missing
+    failover = run.get("failover")
+    page["failover"] = failover_report.table(failover)
+    details["failover"] = [*(origin(failover) if failover else ["No run is recorded."]), ""]
     texts = {"docs/benchmarks.md": filled("docs/benchmarks.md", page),
              "tools/bench/README.md": filled("tools/bench/README.md", details),
              "docs/images/benchmarks.svg": svg(title, bars),
