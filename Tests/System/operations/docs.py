@@ -33,7 +33,7 @@ PAGES = [ROOT / "README.md", ROOT / "CHANGELOG.md", ROOT / "CONTRIBUTING.md", RO
 PAGES += sorted((ROOT / "docs").rglob("*.md"))
 INDEX = ROOT / "docs/README.md"
 INTERNALS = ROOT / "docs/internals"
-PORTS = [port + grpc for port in (8080, 8081, 8082, 8083, 8084, 8085, 8333, 8334, 8335, 9333, 9334, 9335) for grpc in (0, 10000)]
+PORTS = [port + grpc for port in (8080, 8081, 8082, 8083, 8084, 8085, 8333, 8334, 8335, 9333, 9334, 9335, 9336) for grpc in (0, 10000)]
 TIMEOUT = 120
 # The pages for users may have this many words in all, as `wc -w` counts them.
 WORD_LIMIT = 50_000
@@ -333,6 +333,8 @@ class ReadmeListings(unittest.TestCase):
             self.assertEqual(request(f"http://localhost:{port}/{target['fid']}?proxied=true"), b"hello")
         os.killpg(shell.processes[0].pid, signal.SIGKILL)
         eventually(lambda: request(assign), lambda: "no file id after the failover" + shell.logs())
+        (upload,) = re.findall(r"`(curl .*?/submit)` still works", PAGES[0].read_text(encoding="utf-8"))
+        self.assertEqual(shell.start(f"echo text > README.md; {upload} | grep fileUrl", "upload.log").wait(TIMEOUT), 0, shell.logs())
 
 
 if __name__ == "__main__":
