@@ -24,4 +24,15 @@ import Testing
             proxies.client(forwardedFor: usual, forwarded: forwarded, from: proxy)?.address
                 == address)
     }
+
+    @Test(arguments: [
+        ("192.0.2.7", "192.0.2.7"), ("10.0.0.6", "192.0.2.7"), ("192.0.2.8", "unknown"),
+    ])
+    func aClientCannotContradictTheRealAddress(_ realIP: String, _ address: String) throws {
+        let proxies = TrustedProxies([try #require(IPNetwork("10.0.0.0/24"))])
+        let proxy = TrustedProxies.Client(address: "10.0.0.5", ip: IPAddress("10.0.0.5"))
+        let client = proxies.client(
+            forwardedFor: "192.0.2.7", forwarded: nil, realIP: realIP, from: proxy)
+        #expect(client?.address == address)
+    }
 }

@@ -76,6 +76,19 @@ import Testing
         ("X-Weed-Forwarded: 1", false), ("X-Change-Epoch: 1", false),
     ])
     func proxiesAreRecognized(header: String, isProxy: Bool) throws {
-        #expect(try parsed("PUT|a|\(header)").hasProxyHeader == isProxy)
+        #expect(try parsed("PUT|a|\(header)").isProxied == isProxy)
+    }
+
+    @Test(arguments: [
+        ("1.0\r\nConnection: close", true), ("1.0", false),
+        ("1.0\r\nConnection: Keep-Alive", false),
+        ("1.1\r\nConnection: close", false),
+    ])
+    func anUnconfiguredNginxIsRecognized(ending: String, isProxy: Bool) throws {
+        let text = "GET / HTTP/\(ending)\r\nHost: a\r\n\r\n"
+        guard case .head(let head, _) = HTTPHeadParser.parse(ByteBuffer(string: text)) else {
+            throw CancellationError()
+        }
+        #expect(head.isProxied == isProxy)
     }
 }

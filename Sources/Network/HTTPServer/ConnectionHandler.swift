@@ -280,7 +280,7 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
             address: connection.remoteAddress, ip: connection.remoteIP)
         forwarded = shared.proxies.client(
             forwardedFor: request?.list("x-forwarded-for"), forwarded: request?.list("forwarded"),
-            from: proxy)
+            realIP: request?.list("x-real-ip"), from: proxy)
         address = forwarded?.address
         if shared.recorder != nil { loggedClient = AccessRecorder.client(remoteAddress) }
     }

@@ -41,11 +41,8 @@ extension Caller {
             (exchange.isEncrypted && !isTrusted) || names.contains($0)
         }
         isBarred = doubt != nil && purpose == .administering
-        // A trusted proxy that names its client only in a header that is not read must not lend its own address.
-        let hidesClient =
-            isTrusted
-            ? exchange.connection.forwarded == nil && request.hasHeader("x-real-ip")
-            : request.hasProxyHeader
+        // Not even a trusted proxy may lend its own address to a client that it does not name.
+        let hidesClient = request.isProxied && (!isTrusted || exchange.connection.forwarded == nil)
         if hidesClient, !isBarred { doubt = .proxy }
     }
 }

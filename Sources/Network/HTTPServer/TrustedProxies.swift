@@ -17,15 +17,20 @@ public struct TrustedProxies: Sendable {
 
     func contains(_ address: IPAddress?) -> Bool { networks.admits(address) == true }
 
-    /// Returns the client that the two headers name, or `nil` if they name none.
+    /// Returns the client that `X-Forwarded-For` or `Forwarded` names, or `nil` if they name none.
     ///
-    /// A proxy that sets one header passes on the other as the client wrote it, so they must agree.
-    func client(forwardedFor: String?, forwarded: String?, from proxy: Client) -> Client? {
-        let usual = forwardedFor.map { client(in: $0, from: proxy) }
-        guard let list = forwarded.flatMap(Self.addresses) else { return usual }
-        let standard = client(in: list, from: proxy)
-        guard let usual else { return standard }
-        return standard.ip == usual.ip || contains(standard.ip) ? usual : Client()
+    /// A proxy that sets one header passes on the others as the client wrote them, so they must agree.
+    func client(
+        forwardedFor: String?, forwarded: String?, realIP: String? = nil, from proxy: Client
+    ) -> Client? {
+        let lists = [forwardedFor, forwarded.flatMap(Self.addresses)].compactMap(\.self)
+        guard let first = lists.first else { return nil }
+        let named = client(in: first, from: proxy)
+        let isAgreed = (lists.dropFirst() + [realIP].compactMap(\.self)).allSatisfy {
+            let other = client(in: $0, from: proxy)
+            return other.ip == named.ip || contains(other.ip)
+        }
+        return isAgreed ? named : Client()
     }
 
     /// Returns the `for` parameters of a `Forwarded` header in the form of `X-Forwarded-For`.
@@ -81,8 +86,12 @@ extension HTTPRequest {
 
     private static let proxyHeaderBits = proxyHeaders.reduce(0) { $0 | nameBit($1) }
 
-    /// Whether the request says that a proxy has forwarded it.
-    var hasProxyHeader: Bool {
-        names & Self.proxyHeaderBits != 0 && Self.proxyHeaders.contains { hasHeader($0) }
+    /// Whether the request shows that a proxy has forwarded it.
+    ///
+    /// Unless it is told otherwise, nginx adds no header, but speaks HTTP/1.0 and asks for the
+    /// connection to be closed. A client of that version has no reason to ask.
+    var isProxied: Bool {
+        (names & Self.proxyHeaderBits != 0 && Self.proxyHeaders.contains { hasHeader($0) })
+            || (isHTTP10 && header("connection") == "close")
     }
 }
