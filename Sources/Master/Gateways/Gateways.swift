@@ -88,7 +88,7 @@ package struct Gateways: Sendable {
         let start = now.instant - .seconds(min(max(report?.uptimeSeconds ?? 0, 0), 1e9))
         processes.removeAll {
             isSender($0)
-                || ($0.address == address && ($0.last.instant <= start || !$0.isUp(at: now)))
+                || ($0.address == address && ($0.last.instant <= start || $0.hasStopped))
         }
         if processes.count >= GatewayRoster.limit { processes.removeAll { !$0.isUp(at: now) } }
         guard processes.count < GatewayRoster.limit else { return nil }
@@ -111,7 +111,7 @@ package struct Gateways: Sendable {
         let stored = Dictionary(roster.gateways.map { ($0.address, $0) }) { first, _ in first }
         let served = Set(processes.filter { $0.isUp(at: now) }.map(\.address))
         let heard = Set(processes.map(\.address))
-        var rows = processes.filter { $0.isUp(at: now) || !served.contains($0.address) }.map {
+        var rows = processes.filter { !$0.hasStopped || !served.contains($0.address) }.map {
             row(of: $0, joinedAt: stored[$0.address]?.joinedAt, now)
         }
         rows += stored.values.filter { !heard.contains($0.address) }.map { row(ofUnheard: $0, now) }
@@ -150,7 +150,8 @@ package struct Gateways: Sendable {
 extension GatewayRoster {
     /// Returns the roster that describes these rows; beyond the limit, those longest gone are left out.
     init(_ rows: [Gateways.Row]) {
-        let entries = Dictionary(rows.map { ($0.address, $0.entry) }) { first, _ in first }.values
+        let entries = Dictionary(rows.map { ($0.address, $0.entry) }) { $0.goneAt == nil ? $0 : $1 }
+            .values
         gateways = entries.sorted {
             ($0.goneAt ?? .max, $0.address) > ($1.goneAt ?? .max, $1.address)
         }

@@ -83,6 +83,10 @@ import Testing
         term.report("a:1", at: 8, since: 2)
         #expect(term.states(at: 8) == ["a:1 up", "a:1 up"])
         #expect(term.roster.gateways.count == 1)
+        // A silent twin may still serve, with keys that have been revoked since.
+        term.report("a:1", at: 30, since: 2)
+        #expect(term.states(at: 30).sorted() == ["a:1 unresponsive", "a:1 up"])
+        #expect(term.roster.gateways.map(\.goneAt) == [nil])
     }
 
     @Test func aGoneGatewayIsListedForADayUnlessBucketsHaveNoOther() {
