@@ -170,6 +170,15 @@ struct SpellingTests {
         #expect(notes.count == 1 && notes[0].contains("already holds a store"), "\(notes)")
     }
 
+    @Test(arguments: [
+        "$DATA", "${DATA}/weed", "/srv/$(NAME)", "<data-dir>", "/a,{{ .Values.dir }}",
+    ])
+    func aPathThatNobodyHasFilledInIsRefused(path: String) throws {
+        let error = try #require(throws: UsageError.self) { try read(["-dir=\(path)"]) }
+        #expect(error.description.contains("variables are not expanded"))
+        #expect(try read(["-dir=/srv/a$b{1}"]).serve.dir == "/srv/a$b{1}")
+    }
+
     @Test("each item of a list keeps its own store")
     func literalItem() throws {
         #expect(try read(["-dir=~/a,~/b"], stores: ["~/b"]).serve.dir == "/people/me/a,~/b")

@@ -102,6 +102,7 @@ package enum Weed {
                 variable: variable,
                 text: { try SettingsText.read($0) },
                 names: { settings }, home: home, holdsStore: StoreFiles.holdsData,
+                exists: { FileManager.default.fileExists(atPath: $0) },
                 shared: CommandSet.servers,
                 machineDefault: { $0 == "master" ? try InstalledService.masters() : nil }))
     }

@@ -62,15 +62,19 @@ extension FlagReader {
     }
 
     private func expand(_ path: String, _ found: Found) -> String {
-        guard let first = path.utf8.first, "~$".utf8.contains(first) else { return path }
+        let isUnfilled = path.contains(/^\$|\$[({]|\{\{.*\}\}|<[^<>\/]+>/)
+        guard isUnfilled || path.hasPrefix("~") else { return path }
         let flag = "\(found.origin)-\(found.name)"
         if sources.holdsStore(path) {
             warnOfLiteral(path, found)
             return path
         }
-        guard first == UInt8(ascii: "~") else {
-            let text = "\(flag): variables are not expanded in \(path); write the full path, or ~"
-            if found.source == .commandLine { note(text, found) } else { reject(text, found) }
+        guard !isUnfilled else {
+            if !sources.exists(path) {
+                reject(
+                    "\(flag): variables are not expanded in \(path); write the full path, or ~",
+                    found)
+            }
             return path
         }
         let user = String(decoding: path.utf8.dropFirst().prefix { $0 != 0x2f }, as: UTF8.self)

@@ -16,6 +16,8 @@ public struct FlagSources: Sendable {
     let home: @Sendable (String) -> String?
     /// Returns whether a directory contains server data.
     let holdsStore: @Sendable (String) -> Bool
+    /// Returns whether a file or directory has this path.
+    let exists: @Sendable (String) -> Bool
     /// Returns the default of a flag that this machine's configuration implies, and its file.
     let machineDefault: @Sendable (String) throws -> (value: String, path: String)?
 
@@ -31,7 +33,8 @@ public struct FlagSources: Sendable {
         text: @escaping @Sendable (String) throws -> String,
         names: @escaping @Sendable () -> [String] = { [] },
         home: @escaping @Sendable (String) -> String? = { _ in nil },
-        holdsStore: @escaping @Sendable (String) -> Bool = { _ in false }, shared: [Command] = [],
+        holdsStore: @escaping @Sendable (String) -> Bool = { _ in false },
+        exists: @escaping @Sendable (String) -> Bool = { _ in false }, shared: [Command] = [],
         machineDefault: @escaping @Sendable (String) throws -> (value: String, path: String)? = {
             _ in nil
         }
@@ -41,6 +44,7 @@ public struct FlagSources: Sendable {
         self.names = names
         self.home = home
         self.holdsStore = holdsStore
+        self.exists = exists
         self.shared = shared
         self.machineDefault = machineDefault
     }
