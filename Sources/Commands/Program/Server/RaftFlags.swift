@@ -47,6 +47,8 @@ extension RaftSettings {
         let interval = try read(flags.heartbeatInterval, "heartbeatInterval", least: 1)
         electionTimeout = timeout ?? max(electionTimeout, 6 * (interval ?? heartbeat))
         heartbeat = min(interval ?? heartbeat, electionTimeout / 3)
+        // Ticks are most of an idle master's work, and two for each heartbeat keep it regular.
+        tick = min(max(tick, heartbeat / 2), RaftSettings.defaultHeartbeat / 2)
     }
 
     /// Parses a duration in SeaweedFS's flag syntax, such as `300ms`, `1.5s` or `1m30s`.

@@ -168,7 +168,10 @@ extension Bootstrap {
             hello.node == node && recorded.map { hello.addressVersion > $0.addressVersion } ?? true
         }.max { $0.addressVersion < $1.addressVersion }
         var known = [announced?.advertise ?? "", recorded?.address ?? ""]
-        known = known.filter { !$0.isEmpty } + addresses(of: node)
+        known = known.filter { !$0.isEmpty }
+        // Every message between masters comes here, and the search below is slow.
+        if let first = known.first, !HostPort.isOnlyHere(first) { return first }
+        known += addresses(of: node)
         let isHere =
             responding.contains { $0.hello.node == node && $0.contact.isLocal }
             || inboundPeers.contains { $0.hello.node == node && $0.connection.isLocal }
