@@ -171,6 +171,11 @@ struct HealthIssues {
                 + PrintedCommand.weed("status", master: others.joined(separator: ","))
             return issue
         }
+        if view.raftStatus.stopped == nil, view.raftStatus.membership.members.isEmpty {
+            issue.remedy =
+                "This master has not joined a cluster yet, and the reason says what it waits for. "
+                + "The masters in its `-peers` may have a leader."
+        }
         let voters = view.raftStatus.membership.members.count { $0.role == .voter }
         if voters > 1, !view.raftStatus.waiting.isEmpty {
             // Raft's own messages, which are the reason, already say what to do.

@@ -100,6 +100,8 @@ extension RaftCommand {
             if let match = found.match { row += "  entry \(match)" }
             if let silent = found.silentFor, !found.isLeader {
                 row += "  last contact \(silent) ms ago"
+            } else if found.match != nil, !found.isLeader {
+                row += "  no contact"
             }
             return row
         }
