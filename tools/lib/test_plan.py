@@ -156,7 +156,7 @@ def full() -> list[Step]:
         Step("planted-bugs", swift_tests(SIMULATOR_TESTS, skipped=(LONG_PLANT_TESTS,)),
              TESTS_BUILT, Lane.BACKGROUND, targets=every_target),
         # The example waits for the other builds, which lock the directory.
-        Step("library", "tools/lib/swift-build --product shelf && Tests/System/clients/library.py Example Catalog", (*BUILT, *TESTS_BUILT), Lane.SIDE),
+        Step("library", "tools/lib/swift-build --product shelf && Tests/System/clients/library.py Example Catalog Modules", (*BUILT, *TESTS_BUILT), Lane.SIDE),
         simulation("simulate-engine", "$TEST_SEED 500", "SimulationTests"),
         # These seeds are the same for everyone, so what they find comes from the change under test.
         simulation("simulate-masters", "--masters 1 50", "ConsensusSimulationTests"),
@@ -198,7 +198,7 @@ def full() -> list[Step]:
             "s3-rules": "Tests/System/s3/s3_rules.py --only replication,quota",
             "s3-safety": "Tests/System/s3/s3_safety.py --only key_file,uploads,downloads,listings,thumbnails,logs",
             "access": "Tests/System/security/access.py s3_port_alone behind_proxy strangers migration_ends bucket_names lent_addresses "
-                      "many_connections token_limits",
+                      "many_connections token_limits first_cluster",
             "many-disks": "Tests/System/storage/many_disks.py --only cold_reads,known_damage,relayed_upload,fixed_volumes",
         }, Lane.SIDE),
         *process_checks(".build/debug/weed", BUILT, {

@@ -140,7 +140,10 @@ extension MasterHandler {
             return Reply.error(404, "volume id \(text) not found: unknown volume id \(text)")
                 .send(request, exchange)
         }
-        switch core.lookUp(volume, collection: request.query["collection"] ?? "") {
+        // Anyone may ask, so the answer must not confirm a guess at a bucket's name.
+        let collection = request.query["collection"] ?? ""
+        let isPublic = PublicText.withoutBuckets(collection) == collection
+        switch core.lookUp(volume, collection: isPublic ? collection : "") {
         case .found(let places):
             let place = places[Int.random(in: places.indices)]
             guard let server = PublicURL(server: place.publicURL) ?? PublicURL(server: place.url)

@@ -26,8 +26,7 @@ enum BucketMask {
                 result.append(rest.removeFirst())
                 continue
             }
-            let number = UInt64(truncatingIfNeeded: Array(name).hashValue) >> 16
-            result += prefix + Array("hidden-\(String(number, radix: 16))".utf8)
+            result += prefix + Array(alias(of: Array(name)).utf8)
             rest = bytes[name.endIndex...]
             // That hash has no key, so it would confirm a guess.
             if prefix == prefixes[1], rest.first == underscore {
@@ -36,6 +35,11 @@ enum BucketMask {
             }
         }
         return result
+    }
+
+    /// Returns what stands for a name.
+    static func alias(of name: [UInt8]) -> String {
+        "hidden-" + String(UInt64(truncatingIfNeeded: name.hashValue) >> 16, radix: 16)
     }
 
     /// Returns the longest start of `text` that has a bucket name's characters, without punctuation at its end.

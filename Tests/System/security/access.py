@@ -331,7 +331,8 @@ def bucket_names(lab):
     lab.wait("a volume", lambda: lab.assign("collection=ordinary"))
     for words in (["create", name], ["create", gone], ["delete", gone], ["set", name, "-quota=1MB"]):
         lab.tool("bucket", *words, f"-master={peers}")
-    names = next(one["Id"] for one in lab.http("GET", f"http://{NEAR}:8080/status").json()["Volumes"] if name in one["Collection"])
+    volumes = lab.http("GET", f"http://{NEAR}:8080/status").json()["Volumes"]
+    names, collection = next((one["Id"], one["Collection"]) for one in volumes if name in one["Collection"])
     lab.named["volume"].kill()
     lab.wait("the issue", lambda: f"names of bucket {name}".encode() in lab.http("GET", f"http://{NEAR}:9333/cluster/report").body)
 
@@ -353,7 +354,13 @@ def bucket_names(lab):
     # An outsider keeps every series and the ordinary collections, but cannot search for a name.
     inside, outside = (lab.http("GET", f"http://{NEAR}:9327/metrics", far=far).body.decode() for far in (False, True))
     assert outside.count('collection="s3') == inside.count('collection="s3') and 'collection="ordinary"' in outside
-    assert b"s3names_" not in lab.http("GET", f"http://{NEAR}:8080/ui/index.html?q=layo", far=True).body.split(b"Recent events")[0]
+    assert b"s3names_" not in lab.http("GET", f"http://{NEAR}:8080/ui/index.html?q=layo", far=True).body
+    assert [b"see this server's log" in lab.http("GET", f"http://{NEAR}:8080/ui/index.html", far=far).body for far in (False, True)] == [False, True]
+    guesses = {lab.http("GET", f"http://{NEAR}:{leader}/{names},0100000000?collection={guess}", far=True).status
+               for guess in (collection, collection.replace("march", "april"))}
+    assert len(guesses) == 1, guesses
+    lab.wait("a backup", lambda: lab.outcome("backup", f"-master={peers}", f"-bucket={name}", f"-dir={lab.base}/{name}").returncode == 0)
+    compare([f"{leader}/cluster/report", f"{leader}/", f"{leader + 100}/metrics"])
     refusal = lab.http("GET", f"http://{NEAR}:8080/{names},0100000000", far=True)
     assert refusal.status == 401 and "layoffs" not in str(refusal.headers)
 
@@ -371,7 +378,7 @@ def lent_addresses(lab):
         (401, {"Forwarded": f"for={NEAR}"}), (403, {"Origin": "http://a.example"}), (403, {"Sec-Fetch-Site": "cross-site"}),
         (403, browser | {"Host": "rebound.example", "Referer": "http://rebound.example/"})]
     nodes = [lab.http("GET", f"http://{NEAR}:{port}/cluster/status").json()["Node"] for port in (9334, 9333)]
-    for port, other_node in zip((9333, 9334), nodes):
+    for port, other_node in zip((9333, 9334), nodes, strict=True):
         def ask(path, headers, method="GET", port=port):
             return lab.http(method, f"http://{NEAR}:{port}{path}", headers=headers).status
         for status, headers in senders:
@@ -401,6 +408,11 @@ def lent_addresses(lab):
     for port in (9333, 9334):
         lab.wait("an assign", lambda port=port: lab.http("GET", f"http://{NEAR}:{port}/dir/assign", far=True, headers=proxied).status == 200)
     lab.wait("an upload", lambda: lab.http("PUT", f"http://{NEAR}:8081/{fid}", b"new", far=True, headers=proxied).status == 201)
+    # A trusted proxy that is admitted itself must still name its client, and in one way.
+    lab.launch("local", "volume", f"-master={NEAR}:9333", "-port=8082", f"-trustedProxies={NEAR}")
+    lab.wait("a local upload", lambda: lab.http("PUT", f"http://{NEAR}:8082/{fid}", b"new").status == 201)
+    for headers in ({"X-Forwarded-Proto": "https"}, {"X-Real-IP": FAR, "X-Forwarded-For": NEAR}):
+        assert lab.http("PUT", f"http://{NEAR}:8082/{fid}", b"new", headers=headers).status == 401, headers
 
 
 def many_connections(lab):

@@ -58,7 +58,11 @@ extension ClusterReport {
         bucketSummary?.removeNames()
         mirror?.problems = nil
         lastBackup?.error = nil
-        for index in backups?.indices ?? 0..<0 { backups?[index].error = nil }
+        lastBackup?.directory = "(hidden)"
+        for index in backups?.indices ?? 0..<0 {
+            backups?[index].error = nil
+            backups?[index].directory = "(hidden)"
+        }
     }
 
     fileprivate mutating func add(_ leader: ClusterView.LeaderHealth, _ peers: PeerVersions) {

@@ -143,11 +143,16 @@ package struct VolumeAdminRoutes: VolumeAdminHandler {
                 exchange, to: request, 404, type: "text/plain; charset=utf-8",
                 body: ByteBuffer(string: text))
         }
-        let isAdmitted = service.configuration.access.admitsReader(request, exchange)
+        let access = service.configuration.access
+        let isAdmitted = access.admitsReader(request, exchange)
+        // The page's own refresh keeps the log, in which cookies and buckets are then hidden.
+        let showsLog = access.policy.admits(Caller(request, exchange, .reading, access.hostNames))
         let address = TableQuery(prefixes: VolumeServerPage.tables) { request.query[$0] }
         // Render off the event loop, because a server may have very many volumes.
         Task {
-            let markup = VolumeServerPage.html(service, address, isAdmitted: isAdmitted).markup
+            let markup = VolumeServerPage.html(
+                service, address, isAdmitted: isAdmitted, showsLog: showsLog
+            ).markup
             let html = isAdmitted ? markup : PublicText.text(markup)
             exchange.loop.execute {
                 service.respond(

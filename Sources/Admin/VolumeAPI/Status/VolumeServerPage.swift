@@ -12,7 +12,13 @@ enum VolumeServerPage {
     /// The query parameter prefixes of the volume, directory and shard tables.
     static let tables = ["", "d-", "s-"]
 
-    static func html(_ service: VolumeService, _ address: TableQuery, isAdmitted: Bool) -> HTML {
+    private static let hiddenLog = Page.Section(
+        id: "events", title: "Recent events",
+        body: "<p>Only admitted callers see this server's log.</p>")
+
+    static func html(
+        _ service: VolumeService, _ address: TableQuery, isAdmitted: Bool, showsLog: Bool
+    ) -> HTML {
         let volumes = StatusJSON.sorted(service.store.volumes)
         let directories = DirectoryTableRow.rows(service, volumes)
         let scrub = ScrubSummary(service)
@@ -56,8 +62,8 @@ enum VolumeServerPage {
             $0.isFound(by: search, phases[$0.id])
         }
         // A browser's refresh is not admitted, since an uploaded page could have sent it.
-        page.refreshes =
-            !isAdmitted || volumes.allSatisfy { CollectionKind($0.collection) == .files }
+        let hasBuckets = volumes.contains { CollectionKind($0.collection) != .files }
+        page.refreshes = !isAdmitted || !hasBuckets
         page.sections = [
             Page.Section(
                 id: "directories", title: "Data directories",
@@ -65,8 +71,11 @@ enum VolumeServerPage {
                     .html(directories, of: directories.count)),
             Page.Section(
                 id: "volumes", title: "Volumes", body: table.html(found, of: volumes.count)),
-            service.events.section,
+            showsLog ? service.events.section : hiddenLog,
         ]
+        if !isAdmitted, hasBuckets {
+            page.footer += ". Only the masters' pages show a browser the names of buckets."
+        }
         if !shards.isEmpty {
             let paths = directories.map(\.status.path)
             page.sections.insert(shards.section(address, directories: paths), at: 2)

@@ -37,7 +37,7 @@ struct MetricsPort: Sendable {
                 Task {
                     let text = await sources.text()
                     let body = ByteBuffer(
-                        string: isAdmitted ? text : PublicText.withoutBuckets(text))
+                        string: isAdmitted ? text : PublicText.metrics(text))
                     exchange.enqueue {
                         $0.respond(200, body: .bytes(body)) {
                             $0.add("Content-Type", MetricsSources.contentType)
