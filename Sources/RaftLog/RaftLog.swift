@@ -180,8 +180,7 @@ extension RaftLog {
         options.createIfMissing = identity == nil && opening == .start
         options.readOnly = opening.isReadOnly
         options.role = opening.isReadOnly ? .guest : .owner
-        // That check reads the file outside a transaction, so a writer would make it look damaged.
-        options.verifiesPages = opening != .observation
+        options.verifiesPages = true
         let path = directory + "/data.mdb"
         do throws(LMDBError) {
             return try Environment(path: path, options: options)

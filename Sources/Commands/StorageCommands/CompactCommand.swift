@@ -76,7 +76,7 @@ struct CompactCommand: Previewable {
         for volume in volumes {
             preview.add(volume: volume.name.id) {
                 let found = try volume.survey()
-                guard isForced || found.damages > 0 || found.garbageRatio > threshold else {
+                guard isForced || found.garbageRatio > threshold else {
                     return "would be skipped: \(lackOfGarbage)"
                 }
                 return "would keep \(Quantity.count(found.files, "file")), and reclaim "

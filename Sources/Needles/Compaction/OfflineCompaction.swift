@@ -33,7 +33,7 @@ public enum OfflineCompaction {
 
     /// Compacts a volume in a directory that is already locked.
     ///
-    /// With a `threshold`, a volume is skipped unless its garbage ratio is higher, or it has lost bytes.
+    /// With a `threshold`, a volume is skipped unless its garbage ratio is higher.
     package static func run(
         in directory: OfflineDirectory, indexDirectory: String?, name: VolumeName,
         bytesPerSecond: Int, trustsClock: Bool = false, threshold: Double? = nil, logger: Logger
@@ -65,9 +65,7 @@ public enum OfflineCompaction {
         // Expired files count as garbage by this machine's clock here, so that the note below can name them.
         let mayHaveExpired = threshold != nil && volume.mayHaveExpiredFiles()
         let before = volume.info
-        if let threshold, before.garbageRatio <= threshold, volume.lostBytes == 0,
-            threshold > 0 || !mayHaveExpired
-        {
+        if let threshold, before.garbageRatio <= threshold, threshold > 0 || !mayHaveExpired {
             return Report(
                 bytesBefore: before.size, bytesAfter: before.size, needlesBefore: before.fileCount,
                 needlesAfter: before.fileCount, revision: before.compactRevision,

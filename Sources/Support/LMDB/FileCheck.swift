@@ -69,12 +69,16 @@ struct FileCheck: ~Copyable {
             throw invalid("last page \(newest.lastPage) is impossible")
         }
         if fileSize < needed { try checkLength(newest, needed) }
-        if allPages {
+        guard allPages else { return true }
+        do throws(LMDBError) {
             // A corrupt transaction number can look plausible, so compare it with the free list.
             for meta in [newest, metas.other] {
                 try checkTransaction(meta.transaction, free: meta.free)
             }
             try checkPages(free: newest.free, main: newest.main, lastPage: newest.lastPage)
+        } catch {
+            // A writer that has committed meanwhile may have reused pages, and checked them when it began.
+            guard try self.metas().newest.transaction > newest.transaction else { throw error }
         }
         return true
     }

@@ -187,6 +187,14 @@ class Inspection(unittest.TestCase):
         self.stop()
         self.assertEqual([entry["content"] for entry in entries("-from=3")][:len(running) - 2], [entry["content"] for entry in running[2:]])
         self.weed("raft", "log", f"-mdir={self.index}", code=78)
+        # A reader that took the lock would write its pid there, and keep a master from starting.
+        (lock := self.log.with_name("owner.lock")).unlink()
+        self.weed("raft", "status", f"-mdir={self.data}"), entries()
+        self.assertFalse(lock.exists())
+        whole = self.log.read_bytes()
+        for page in range(2, len(whole) // 4096):
+            self.log.write_bytes(whole[:page * 4096 + 10] + bytes(range(256)) * 15 + whole[page * 4096 + 3850:])
+            self.weed("config", "master", f"-mdir={self.data}")
 
     def test_a_missing_data_file_is_not_overlooked(self):
         data = self.data / f"pics_{self.start().split(',')[0]}.dat"

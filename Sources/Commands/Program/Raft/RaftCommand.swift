@@ -43,21 +43,15 @@ enum RaftCommand {
             try CommandFailure.passing { () throws(RaftLogError) in try RaftOffline.status(raft) }
         }
 
-        /// Reads the state without changing it, also while the master runs.
+        /// Reads the state without a lock, so that the master may run or start meanwhile.
         func currentStatus() throws(CommandFailure) -> OfflineStatus {
             guard RaftLog.hasState(in: directory) else {
                 throw .state(
-                    "\(RaftLogError.blankDirectory(raft)); give a master's -mdir, or ask a running cluster with `weed raft list`"
-                )
+                    "\(RaftLogError.blankDirectory(raft)); give a master's -mdir, or ask a running "
+                        + "cluster with `weed raft list`")
             }
             return try CommandFailure.passing { () throws(RaftLogError) in
-                // With the lock, the check covers LMDB's pages too.
-                do throws(RaftLogError) {
-                    return try RaftOffline.status(raft)
-                } catch {
-                    guard case .inUse = error else { throw error }
-                    return try RaftOffline.observe(raft)
-                }
+                try RaftOffline.observe(raft)
             }
         }
 

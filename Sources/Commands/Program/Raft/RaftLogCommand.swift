@@ -80,7 +80,8 @@ extension RaftCommand {
         ) {
             json.field("index", entry.index)
             json.field("term", entry.term)
-            json.field("isCommitted", entry.index <= commit)
+            // The stored commit index lags, so a later entry may be committed too.
+            json.field("isKnownCommitted", entry.index <= commit)
             json.field("type", content.type)
             json.field("bytes", entry.payload.count)
             json.array("content") { for line in content.lines { $0.value(line) } }
