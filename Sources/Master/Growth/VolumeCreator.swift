@@ -168,10 +168,17 @@ package struct VolumeCreator: Sendable {
         return shared.withLock { shared in
             // A failed job counts as a success if clients can already use the volume, because the
             // scheduler finishes the remaining work.
-            if job.state == .done || shared.topology.volumes[id] != nil { return nil }
+            if job.state == .done || shared.topology.volumes[id] != nil {
+                shared.leader?.failedCreation = nil
+                return nil
+            }
             let error = job.state == .stopped ? "its job was stopped" : job.error
             guard let key = job.failedServer else { return "cannot create volume \(id): \(error)" }
             shared.avoid(key, error, until: .now + Self.avoidance)
+            if let link = shared.topology.servers[key]?.link {
+                shared.leader?.failedCreation = FailedCreation(
+                    server: key, link: link, reason: error)
+            }
             return "cannot create volume \(id) on \(error)"
         }
     }

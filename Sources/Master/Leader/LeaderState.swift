@@ -32,6 +32,7 @@ struct LeaderState {
     /// The start time and total work of each drain, for progress reports.
     var drainProgress: [DirectoryID: DrainProgress] = [:]
     var unplacedUploads = UnplacedUploads()
+    var failedCreation: FailedCreation?
     var buckets = BucketNotes()
     var gateways = Gateways(since: .now)
     var keyQuestions = OpenQuestions()

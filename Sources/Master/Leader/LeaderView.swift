@@ -24,6 +24,7 @@ package struct LeaderView {
     /// The notes about automatic work that outside tools, such as SeaweedFS's shell, have paused.
     package let pauses: [HealthIssue]
     package let unplacedUploads: UnplacedUploads
+    package let failedCreation: FailedCreation?
     package let buckets: BucketNotes
     package let gateways: [Gateways.Row]
     package let history: ClusterHistory
@@ -39,6 +40,7 @@ package struct LeaderView {
         topology = shared.topology
         scheduler = leader.scheduler
         unplacedUploads = leader.unplacedUploads
+        failedCreation = leader.failedCreation
         buckets = leader.buckets
         self.gateways = gateways
         history = shared.history

@@ -192,7 +192,7 @@ def behind_proxy(lab):
 
 
 def first_cluster(lab):
-    """Status names what keeps a second machine from working: a stored `localhost`, and a volume server without a white list."""
+    """Status names what keeps a second machine from working: `localhost` as an address, and a volume server without a white list."""
     def trouble(title):
         troubles = lab.http("GET", f"http://{NEAR}:9333/cluster/report").json().get("troubles", [])
         return next((one for one in troubles if title in one["title"]), None)
@@ -214,9 +214,13 @@ def first_cluster(lab):
     restart(*master, f"-ip={NEAR}")
     closed = lab.wait("the closed server", lambda: trouble("only from their own machine"))
     assert (closed["effect"], closed["reasons"]) == ("unwritable", [f"{FAR}:8080"]) and not trouble("cannot join"), closed
+    restart("volume", "-dir=.", "-ip=localhost", "-ip.bind=0.0.0.0", f"-mserver={NEAR}:9333", listed, far=True)
+    lab.wait("the server", lambda: lab.knows("localhost:8080"))
+    failed = lab.wait("a failed upload", lambda: lab.http("GET", f"http://{NEAR}:9333/dir/assign").status != 200 and trouble("first volume"))
+    assert failed["effect"] == "unwritable" and f"-ip={FAR}" in failed["remedy"], failed
     restart(*volume, listed, far=True)
     lab.wait("an upload", lambda: lab.http("PUT", lab.assign()[1], b"data").status == 201)
-    assert not trouble("only from their own machine")
+    assert not trouble("only from their own machine") and not trouble("first volume")
 
 
 def strangers(lab):

@@ -129,6 +129,7 @@ struct HealthIssues {
         let first =
             disks + silentMasters(view.masters)
             + (leader.view.topology.servers.isEmpty ? [noServer(leader.view)] : [])
+            + (leader.view.failedCreation?.issues(in: leader.view.topology) ?? [])
         var unplaced = leader.view.unplacedUploads.issues(
             in: leader.view.topology, now: leader.view.conditions.now)
         if unplaced.isEmpty {
