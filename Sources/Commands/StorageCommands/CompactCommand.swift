@@ -78,6 +78,7 @@ struct CompactCommand: Previewable {
                 let found = try volume.survey()
                 guard isForced || found.garbageRatio > threshold else {
                     return "would be skipped: \(lackOfGarbage)"
+                        + (found.damages > 0 ? ", unless its damage has made it read-only" : "")
                 }
                 return "would keep \(Quantity.count(found.files, "file")), and reclaim "
                     + Quantity.size(found.garbage)

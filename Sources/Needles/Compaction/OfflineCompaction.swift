@@ -1,3 +1,4 @@
+import Locks
 public import Log
 public import Model
 import Platform
@@ -33,7 +34,8 @@ public enum OfflineCompaction {
 
     /// Compacts a volume in a directory that is already locked.
     ///
-    /// With a `threshold`, a volume is skipped unless its garbage ratio is higher.
+    /// With a `threshold`, a volume is skipped unless its garbage ratio is higher, or damage has made it
+    /// read-only until it is compacted.
     package static func run(
         in directory: OfflineDirectory, indexDirectory: String?, name: VolumeName,
         bytesPerSecond: Int, trustsClock: Bool = false, threshold: Double? = nil, logger: Logger
@@ -63,9 +65,11 @@ public enum OfflineCompaction {
         // Restore ownership now: opening may have built an index, and the copy may be interrupted.
         owners.restore()
         // Expired files count as garbage by this machine's clock here, so that the note below can name them.
-        let mayHaveExpired = threshold != nil && volume.mayHaveExpiredFiles()
+        let isNeeded =
+            volume.state.withLock { $0.isDamaged }
+            || (threshold == 0 && volume.mayHaveExpiredFiles())
         let before = volume.info
-        if let threshold, before.garbageRatio <= threshold, threshold > 0 || !mayHaveExpired {
+        if let threshold, before.garbageRatio <= threshold, !isNeeded {
             return Report(
                 bytesBefore: before.size, bytesAfter: before.size, needlesBefore: before.fileCount,
                 needlesAfter: before.fileCount, revision: before.compactRevision,
