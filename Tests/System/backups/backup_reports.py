@@ -44,6 +44,8 @@ def failing(cluster, ledger):
     cluster.start(1, flags=[f"-metricsPort={port}"])
     ledger.upload(20, size=200_000)
     check("backup" not in cluster.run("status"), "a cluster without backups mentions them")
+    # A path of this form is taken for an unfilled example, unless it exists.
+    (cluster.base / "<b>").mkdir()
     cluster.run("backup -dir=<b> -dryRun")
     check(not known(cluster), "a dry run was reported")
     cluster.run("backup -dir=./<b>/")

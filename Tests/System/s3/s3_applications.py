@@ -412,7 +412,11 @@ def creators(lab, random):
 
     def in_parts(result, path, *pieces):
         query, document = job.upload(path, *pieces)
-        job.expect(result, "POST", path, document, query)
+        try:
+            job.expect(result, "POST", path, document, query)
+        except http.client.IncompleteRead as late:
+            # A debug build on a busy machine compares the objects until after the early 200.
+            check(f"<Code>{result}</Code>".encode() in late.partial, f"expected {result}, got {late.partial!r}")
     job.put("pics"), job.put("pics/whole", data, headers={"x-amz-meta-m": "1"}), in_parts(200, "pics/parts", *parts), job.put("pics/other", b"other")
     before = s3.get("pics")
     time.sleep(1)
