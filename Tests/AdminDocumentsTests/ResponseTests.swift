@@ -125,7 +125,7 @@ import Testing
         #expect(read.lagSeconds?.seconds == nil)
     }
 
-    @Test func earlierReleasesOmitFieldsAndLaterOnesAddValues() throws {
+    @Test func optionalFieldsMayBeAbsentAndLaterReleasesAddValues() throws {
         let report = try expectKept(
             ClusterReport.self,
             #"{"isLeader":true,"troubles":[],"masters":[{"address":"m:1","role":"leader"}]}"#)

@@ -144,14 +144,6 @@ struct DrainTests {
 
                 """)
         #expect(result.asked.first == "POST /vol/move?volumeId=3&source=a%3A1&target=b%3A2")
-        let lost = try await run(
-            "volume move 3",
-            [
-                "POST /vol/move": [(202, #"{"move":\#(move(1, "waiting"))}"#)],
-                "GET /vol/moves": [(200, #"{"moves":[]}"#)],
-            ])
-        #expect(lost.code == 1)
-        #expect(lost.errors.contains("the leader changed"))
     }
 
     @Test("a move that cannot begin is given up")

@@ -2627,7 +2627,6 @@ components:
         Id: {$ref: "#/components/schemas/VolumeId"}
         Collection: {type: string}
         Directory: {type: string}
-        Shards: {type: integer, format: int64, description: Sent only by earlier releases that did not serve SeaweedFS's shards.}
         Reason: {type: string}
 
     StoredShard:

@@ -6,7 +6,7 @@ import ReplicaControl
 /// Whether a command can use the leader's HTTP routes for the catalog and jobs.
 package enum CatalogAccess: Sendable, Equatable {
     case available
-    /// The leader has no catalog, because it runs SeaweedFS or release 0.1.
+    /// The leader has no catalog, because it runs SeaweedFS.
     case absent
     /// The leader has a catalog, but runs with `-disableHttp`.
     case disabled
@@ -36,8 +36,7 @@ extension ClusterClient {
 
     /// Returns whether the master runs with `-disableHttp`.
     ///
-    /// With that flag, a master serves its health report but not `/dir/status`. Unlike
-    /// `catalogAccess()`, this test also works for a master without a catalog.
+    /// With that flag, a master serves its health report but not `/dir/status`.
     func isHTTPDisabled() async throws(ClientFailure) -> Bool {
         guard try await send("GET", "/dir/status", []).response.status == 404 else { return false }
         return try await send("GET", "/cluster/report", []).response.status == 200
@@ -48,13 +47,13 @@ extension AdminSession {
     /// Probes the leader for a catalog, and throws if the request is refused or fails.
     package func catalogAccess() async throws(ClientFailure) -> CatalogAccess {
         if try await client.servesJobs() { return .available }
-        return try await clusterReport()?.catalog == nil ? .absent : .disabled
+        return try await clusterReport() == nil ? .absent : .disabled
     }
 
-    /// Returns whether the leader runs jobs; SeaweedFS and release 0.1 do not.
+    /// Returns whether the leader runs jobs; SeaweedFS does not.
     ///
     /// Throws if the leader runs jobs but `-disableHttp` makes them inaccessible. Returning `false`
-    /// would make the calling command change replicas directly, as it does for older masters, and
+    /// would make the calling command change replicas directly, as it does for SeaweedFS, and
     /// conflict with the leader's jobs.
     package func hasJobs() async throws(ClientFailure) -> Bool {
         let access = try await catalogAccess()
@@ -106,11 +105,8 @@ extension AdminSession {
 
     /// Fetches the leader's health report, or returns `nil` for SeaweedFS.
     func clusterReport() async throws(ClientFailure) -> ClusterReport? {
-        // Only the leader knows the volumes, and followers of earlier releases do not forward this.
-        let report = try await client.withLeader(leader) { leader async throws(ClientFailure) in
-            try await client.asking(only: leader).find(ClusterReport.self, at: "/cluster/report")
-        }
-        guard report?.isLeader != false else {
+        let report = try await client.find(ClusterReport.self, at: "/cluster/report")
+        guard report?.isFromLeader != false else {
             throw ClientFailure("\(leader.http) is no longer the leader: try again")
         }
         return report

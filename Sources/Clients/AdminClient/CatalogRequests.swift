@@ -37,9 +37,7 @@ extension ClusterClient {
     package func volumesWithShards(_ id: VolumeID? = nil) async throws(ClientFailure)
         -> [CatalogVolume]
     {
-        // A leader of release 0.2 ignores the filter.
         try await catalog([("encoded", "true")] + (id.map { [("volumeId", "\($0)")] } ?? []))
-            .filter { $0.encodings != nil || $0.seaweedFSShards != nil }
     }
 
     /// Throws if the volume's files are only in SeaweedFS's shards.

@@ -36,16 +36,12 @@ extension AdminSession {
     }
 
     /// Sends a POST that is safe to repeat, and returns `false` if the leader lacks the route.
-    ///
-    /// It goes to the leader itself, because a follower of an earlier release would not forward it.
     package func postToLeader(_ path: String, _ parameters: [(String, String)])
         async throws(ClientFailure) -> Bool
     {
         struct Accepted: Decodable {}
         let (response, master) = try await outlastingElections {
-            try await client.withLeader(leader) { leader async throws(ClientFailure) in
-                try await client.asking(only: leader).send("POST", path, parameters)
-            }
+            try await client.send("POST", path, parameters)
         }
         guard !response.isUnknownRoute else { return false }
         _ = try response.require(Accepted.self, from: master, at: path)

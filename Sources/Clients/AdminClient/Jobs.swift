@@ -3,11 +3,6 @@ package import ClusterClient
 package import Model
 import ReplicaControl
 
-extension ListedJob {
-    /// Whether a waiting job is only queued behind other jobs, and not blocked by a problem.
-    fileprivate var isQueued: Bool { queued ?? error.map(LegacyError.isQueuedJob) ?? true }
-}
-
 /// The error of a job that was refused, failed or was stopped.
 package struct JobFailure: Error, CustomStringConvertible {
     package let text: String
@@ -30,28 +25,7 @@ extension AdminSession {
     package func requireJobs() async throws(ClientFailure) {
         guard try await !hasJobs() else { return }
         throw ClientFailure(
-            "\(leader.http) does not offer this: it runs SeaweedFS or an earlier release")
-    }
-
-    /// Throws unless the leader has the jobs for erasure coding.
-    package func requireErasureCoding() async throws(ClientFailure) {
-        try await require("erasure coding", knownBy: .shardsMissing)
-    }
-
-    package func requireTiering() async throws(ClientFailure) {
-        try await require("tiering", knownBy: .objectsLost)
-    }
-
-    private func require(_ feature: String, knownBy issue: VolumeIssue.Kind)
-        async throws(ClientFailure)
-    {
-        try await requireJobs()
-        // A leader rejects the name of an issue that it does not know.
-        let probe = [("issue", issue.rawValue), ("volumeId", "1")]
-        guard try await client.send("GET", "/vol/replicas", probe).response.status == 400 else {
-            return
-        }
-        throw ClientFailure("\(leader.http) runs a release without \(feature): upgrade it")
+            "\(leader.http) does not offer this: it runs SeaweedFS")
     }
 
     /// Asks the leader to plan an erasure coding job without running it.
@@ -125,7 +99,7 @@ extension AdminSession {
             let found = try await jobs([("id", "\(submitted.id)")])
             guard let job = found.first(where: submitted.isSame) else { return nil }
             guard job.state == .waiting || job.state == .running else { return job }
-            if job.state == .running || job.isQueued { movedAt = .now }
+            if job.state == .running || job.queued == true { movedAt = .now }
             guard ContinuousClock.now - movedAt > AdminSession.timeout else { continue }
             // Cancel the blocked job, so that it cannot start after the command has failed.
             _ = try await client.ask(

@@ -64,7 +64,7 @@ package struct ListedVolume: Sendable {
     package var files: UInt64 { info.files }
     /// Whether the volume has reached its size limit, which is lower on a small disk.
     package var isFull: Bool { isFullToLeader || info.size >= limit }
-    /// Whether the volume is in its last tenth; earlier releases go by the size limit alone.
+    /// Whether the volume is in its last tenth; without a catalog entry, the size limit decides.
     package var isNearlyFull: Bool { isNearlyFullToLeader ?? (info.size >= limit - limit / 20) }
     package var isUnderReplicated: Bool {
         entry != nil || (unconverted == nil && replicas.count < info.replication.copies)

@@ -10,7 +10,6 @@ extension AdminSession {
     package func rules(for collection: String? = nil) async throws(ClientFailure) -> [RuleReport]? {
         struct Reply: Decodable { var rules: [RuleReport] }
         let parameters = collection.map { [("collection", $0)] } ?? []
-        // An earlier master takes the path for an unknown one, and responds with 404.
         return try await client.find(Reply.self, at: "/col/rules", parameters)?.rules
     }
 
@@ -43,9 +42,7 @@ extension AdminSession {
     package func lackOfRules() async throws(ClientFailure) -> ClientFailure {
         try await catalogAccess() == .disabled
             ? AdminSession.disabledHTTP
-            : ClientFailure(
-                "\(leader.http) has no rules for collections: it runs SeaweedFS or an earlier release"
-            )
+            : ClientFailure("\(leader.http) has no rules for collections: it runs SeaweedFS")
     }
 }
 

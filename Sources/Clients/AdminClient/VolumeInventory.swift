@@ -53,8 +53,7 @@ extension AdminSession {
         let access = if let known { known } else { try await catalogAccess() }
         if access == .available, isExhaustive { try await awaitWarmUp() }
         // Read the health report before and after listing, to notice servers that come or go.
-        let asksReport = access == .disabled || (access == .absent && isExhaustive)
-        let earlier = asksReport ? try await clusterReport() : nil
+        let earlier = access == .disabled ? try await clusterReport() : nil
         var inventory = try await connectedVolumes(collection: collection, ids)
         inventory.unserved = await unserved(
             beside: inventory, collection: collection, Set(ids), asksAll: access == .absent)
@@ -92,9 +91,8 @@ extension AdminSession {
                         )))
             }
             guard !unconverted.contains(entry.volume) else { continue }
-            // Release 0.4 calls a volume full that is nearly so.
-            found[entry.volume]?.isNearlyFullToLeader = entry.isNearlyFull ?? entry.isFull
-            found[entry.volume]?.isFullToLeader = entry.isNearlyFull != nil && entry.isFull == true
+            found[entry.volume]?.isNearlyFullToLeader = entry.isNearlyFull
+            found[entry.volume]?.isFullToLeader = entry.isFull == true
             defer { if entry.hasBase { found[entry.volume]?.encoded = entry } }
             let isUnlisted = found[entry.volume] == nil && !entry.isDeleted && isExhaustive
             guard isUnlisted || absences.contains(where: entry.has) else { continue }
@@ -186,27 +184,21 @@ extension AdminSession {
 extension VolumeInventory {
     /// Adds warnings about missing or differing replicas, based on the leader's health reports.
     ///
-    /// This is the fallback for when the catalog cannot be read. `namesVolumes` means that the
+    /// This is the fallback for a leader with `-disableHttp`. `namesVolumes` means that the
     /// caller asked for specific ids, and suppresses ``undescribed``.
     fileprivate mutating func addGaps(from reports: [ClusterReport], namesVolumes: Bool) {
         let advice = "see `weed cluster status`"
-        let unavailable = reports.compactMap(\.volumesUnavailable).max()
-        if let unavailable, unavailable > 0 {
+        let unavailable = reports.compactMap(\.volumesUnavailable).max() ?? 0
+        // A caller that asked for specific ids can see for itself which are missing.
+        if unavailable > 0, !namesVolumes {
             undescribed =
                 "\(Quantity.count(unavailable, "volume")) of the cluster cannot be reached, and "
                 + "the leader names none with -disableHttp: \(advice)"
-        } else if unavailable == nil,
-            reports.contains(where: { $0.troubles.contains { $0.effect == "unreadable" } })
-        {
-            undescribed = "the leader reports volumes that cannot be read: \(advice)"
         }
-        // A caller that asked for specific ids can see for itself which are missing.
-        if namesVolumes { undescribed = nil }
         if reports.contains(where: { ($0.volumesDiverged ?? 0) > 0 }) {
             divergence = "the replicas of some volumes differ: \(advice)"
         }
         hidesShards = reports.contains { ($0.volumesEncoded ?? 0) > 0 || $0.volumesTiered != nil }
-        guard unavailable != nil else { return }
         for (index, volume) in volumes.enumerated() where volume.isUnderReplicated {
             volumes[index].absence =
                 "only \(volume.replicas.count) of \(volume.info.replication.copies) replicas are connected"

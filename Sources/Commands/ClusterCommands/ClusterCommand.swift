@@ -72,11 +72,7 @@ enum ClusterCommand {
             }
             switch admin.format {
             case .text:
-                let completed = try ClusterClient.with(masters: masters) {
-                    client async throws(CommandFailure) in
-                    await VersionProbe.complete(report, client)
-                }
-                print(completed.text)
+                print(report.text)
                 let tls = try ClusterClient.with(masters: masters) {
                     client async throws(CommandFailure) in
                     await TLSReport.table(for: report, client)

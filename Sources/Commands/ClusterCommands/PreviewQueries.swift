@@ -19,7 +19,7 @@ extension AdminSession {
 
     /// Has the leader plan a job, and returns the line that `describe` makes of the plan.
     ///
-    /// Throws the leader's refusal. An older leader gives no plan, and the line then says so.
+    /// Throws the leader's refusal. SeaweedFS gives no plan, and the line then says so.
     @discardableResult
     func planned(
         _ request: PlanRequest, _ describe: (JobPlan?) -> String = { _ in "" }
@@ -47,7 +47,7 @@ extension AdminSession {
 
     /// Throws if the leader has no place for a volume with these query parameters.
     ///
-    /// SeaweedFS and release 0.1 cannot be asked, and always pass.
+    /// SeaweedFS cannot be asked, and always passes.
     func checkPlacement(_ parameters: [(String, String)]) async throws(CommandFailure) {
         _ = try await client.find(PlacementPlan.self, at: "/vol/placement", parameters)
     }

@@ -12,7 +12,7 @@ struct UnlistedShards {
 
     func preview(_ preview: Preview) throws {
         try AdminSession.reading(admin.masters) { cluster in
-            try await cluster.requireErasureCoding()
+            try await cluster.requireJobs()
             for id in ids {
                 await preview.ask(volume: id) {
                     guard try await !cluster.plan(.discardShards, id).steps.isEmpty else {
@@ -26,7 +26,7 @@ struct UnlistedShards {
 
     func delete(isConfirmed: Bool) throws {
         let summary = try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
-            try await cluster.requireErasureCoding()
+            try await cluster.requireJobs()
             return try await Self.summary(of: ids, cluster)
         }
         try Confirmation.ask(

@@ -64,9 +64,6 @@ extension VolumeAdmin {
             }
         }
 
-        private static let outdatedLeader = CommandFailure(
-            "the leader's release does not know -survive: upgrade the masters")
-
         let kind: Kind
         let admin: AdminFlags
         let ratio: String?
@@ -153,14 +150,8 @@ extension VolumeAdmin {
                 admin.masters, includingUnconverted: true, includingNames: false)
             let isNamed = try selection.namesIDs()
             return try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
-                try await kind == .tier ? cluster.requireTiering() : cluster.requireErasureCoding()
+                try await cluster.requireJobs()
                 try await cluster.checkUnlocked()
-                if domain != nil, let id = selected.first,
-                    let volume = try await cluster.client.catalogVolume(id),
-                    !volume.members.isEmpty, volume.survives == nil
-                {
-                    throw Coding.outdatedLeader
-                }
                 if isNamed { return selected }
                 let inventory = try await cluster.inventory(
                     collection: selection.collection, isExhaustive: true)
@@ -273,7 +264,6 @@ extension VolumeAdmin {
                             "not \(kind.participle): it has \(text)\(advice); see `weed jobs \(id)`"
                         )
                     }
-                    if domain != nil, volume.failureDomain != domain { throw Coding.outdatedLeader }
                     return Coding.adding(job?.remark, to: text)
                 }
             }

@@ -135,13 +135,11 @@ extension VolumeAdmin {
                 for id in open.sorted() {
                     guard let move = moves[id] else { continue }
                     let next = try await poll(move, client)
-                    if let next {
-                        moves[id] = next
-                        guard next.state.isOver else { continue }
-                    }
+                    moves[id] = next
+                    guard next.state.isOver else { continue }
                     open.remove(id)
                     progress.advance()
-                    outcomes.record(next, of: id)
+                    outcomes.record(next)
                 }
                 let waits = open.compactMap { moves[$0]?.state == .waiting ? moves[$0] : nil }
                 if waits.count < open.count { movedAt = .now }
@@ -155,11 +153,10 @@ extension VolumeAdmin {
         /// Returns the current state of a move.
         ///
         /// A new leader does not know the move, so the move is resubmitted unless the catalog shows
-        /// that it completed. Returns `nil` if the outcome cannot be determined because the new
-        /// leader has no catalog.
+        /// that it completed.
         private func poll(
             _ move: MoveReports.Move, _ client: ClusterClient
-        ) async throws(CommandFailure) -> MoveReports.Move? {
+        ) async throws(CommandFailure) -> MoveReports.Move {
             let found = try await client.ask(
                 MoveReports.Moves.self, "GET", "/vol/moves", [("id", "\(move.id)")],
                 retriesUnreachable: true)
@@ -169,7 +166,6 @@ extension VolumeAdmin {
             }) {
                 return same
             }
-            guard try await client.servesJobs() else { return nil }
             var move = move
             do throws(CommandFailure) {
                 let members = try await client.requireVolume(move.volume).replicas
@@ -209,22 +205,14 @@ extension VolumeAdmin {
 }
 
 extension Outcomes {
-    /// Records the result of a move, which is `nil` if the leader no longer knows it.
-    fileprivate func record(_ move: MoveReports.Move?, of volume: VolumeID) {
-        guard let move else {
-            return failed(
-                volume,
-                CommandFailure(
-                    "the leader changed: check the location with `weed volume list \(volume)`, "
-                        + "and move it again if needed"
-                ))
-        }
+    /// Records the result of a move that has ended.
+    fileprivate func record(_ move: MoveReports.Move) {
         guard move.state == .done else {
             return failed(
-                volume,
+                move.volume,
                 CommandFailure(
                     "not moved from \(move.source): \(move.error ?? move.state.rawValue)"))
         }
-        done(volume, "moved from \(move.source) to \(move.target)")
+        done(move.volume, "moved from \(move.source) to \(move.target)")
     }
 }

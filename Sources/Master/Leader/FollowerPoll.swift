@@ -17,7 +17,7 @@ package final class FollowerPoll: Sendable {
     package struct Report: Sendable {
         package internal(set) var address: String
         package internal(set) var security = SecurityStatus()
-        /// Its `-mdir`; empty for a master of release 0.4 or earlier.
+        /// Its `-mdir`.
         var directory = ""
         /// What is wrong with its `-mdir`, if anything.
         package internal(set) var directoryProblem: String?

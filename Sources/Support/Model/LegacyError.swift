@@ -87,9 +87,4 @@ package enum LegacyError {
         guard report.hasSuffix(DirectoryRecord.missingListName) else { return report }
         return report.split(separator: "; ").dropLast(2).joined(separator: "; ")
     }
-
-    /// Whether a status message from a master of release 0.2 means that the job is queued.
-    package static func isQueuedJob(_ text: String) -> Bool {
-        ["busy with other", "another job"].contains(where: text.contains)
-    }
 }

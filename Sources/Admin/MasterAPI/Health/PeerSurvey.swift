@@ -108,23 +108,19 @@ final class PeerSurvey: Sendable {
     /// Returns `nil` if the master does not respond.
     private func version(ofMaster id: String, at address: String) async -> String? {
         let host = PeerAddress(address)?.http ?? address
-        // Release 0.1 lacks the first route, and `-disableHttp` turns off the second.
-        for path in ["/stats/tls", "/stats/counter"] {
-            let response = try? await client.send {
-                var request = ClientRequest(
-                    address: host, head: ClientRequest.head("GET", path, to: host))
-                // The call fails before the waiting request gives up and uses an older response.
-                request.timeout = PeerSurvey.patience * 0.8
-                request.identity = id
-                return request
-            }
-            guard let response else { return nil }
-            let body = Data(response.body.readableBytesView)
-            if let statistics = try? JSONDecoder().decode(Statistics.self, from: body) {
-                return PeerVersions.shown(statistics.version)
-            }
+        let response = try? await client.send {
+            // This route has the version, and stays on with `-disableHttp`.
+            var request = ClientRequest(
+                address: host, head: ClientRequest.head("GET", "/stats/tls", to: host))
+            // The call fails before the waiting request gives up and uses an older response.
+            request.timeout = PeerSurvey.patience * 0.8
+            request.identity = id
+            return request
         }
-        return ""
+        guard let response else { return nil }
+        let body = Data(response.body.readableBytesView)
+        let statistics = try? JSONDecoder().decode(Statistics.self, from: body)
+        return statistics.map { PeerVersions.shown($0.version) } ?? ""
     }
 
     /// Asks once per connection, because a server cannot change its version without reconnecting.

@@ -70,7 +70,6 @@ extension StatusJSON {
             $0.field("Id", UInt64(volume.id))
             $0.field("Collection", volume.collection)
             $0.field("Directory", volume.directory)
-            if case .shards(let count) = volume.form { $0.field("Shards", count) }
             $0.field("Reason", volume.reason)
         }
     }

@@ -35,8 +35,8 @@ struct UndeleteRoutes {
             service: service, id: id, isDryRun: query["dryRun"] == "true",
             isLocal: query["local"] == "true", restoresChunks: query["chunks"] != "false")
         // A dry run normally checks that the volume is writable. A peer that only searches for the
-        // file's newest version turns that off with `check=false`. Release 0.2 lacks the parameter,
-        // so its search is recognized by `local=true&chunks=false`.
+        // file's newest version turns that off with `check=false`. The documented default is off
+        // for `local=true&chunks=false`, which is such a search too.
         undelete.checksWrites =
             query["check"].map { $0 == "true" } ?? (!undelete.isLocal || undelete.restoresChunks)
         service.respondLater(request, exchange) { [undelete] json throws(Undelete.Failure) in

@@ -143,7 +143,7 @@ extension ClusterClient {
 
     /// Sends a GET request to the leader and decodes the JSON response.
     ///
-    /// Returns `nil` if the leader does not serve `path`, as with SeaweedFS or an earlier release.
+    /// Returns `nil` if the leader does not serve `path`, as with SeaweedFS.
     /// Without `namesMaster`, a refusal has only the leader's reason.
     package func find<Found: Decodable & Sendable>(
         _ type: Found.Type, at path: String, _ parameters: [(String, String)] = [],

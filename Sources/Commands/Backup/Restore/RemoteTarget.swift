@@ -98,9 +98,6 @@ package struct RemoteTarget: RestoreTarget {
         guard response.bytesWritten == info.size else {
             throw ClientFailure("\(node.http) wrote \(response.bytesWritten) of \(info.size) bytes")
         }
-        // Servers of release 0.2 ignore `mounts`, so mount the volume explicitly.
-        _ = try await cluster.ask(
-            node, Pb.volumeMount, .with { $0.volumeID = info.id }, within: nil)
     }
 
     package func accept(_ id: VolumeID, on node: PeerAddress?) async throws {

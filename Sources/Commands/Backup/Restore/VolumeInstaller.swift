@@ -190,18 +190,14 @@ struct VolumeInstaller {
         for info: VolumeInfo, after failed: [(node: PeerAddress, error: String)]
     ) async throws -> PeerAddress {
         var errors = failed.map(\.error)
-        // Ask repeatedly: a leader of release 0.2 ignores the exclusions and chooses at random.
-        for _ in 0..<VolumeInstaller.attempts where failed.count < VolumeInstaller.attempts {
+        if failed.count < VolumeInstaller.attempts {
             do {
                 let nodes = try await target.placement(of: info, excluding: failed.map(\.node))
-                if let node = nodes.first(where: { !failed.map(\.node).contains($0) }) {
-                    return node
-                }
+                if let node = nodes.first { return node }
             } catch {
                 errors.append(
                     "no place for replication \(info.replication): \(error); add servers, or pass "
                         + "-replication or -disk")
-                break
             }
         }
         throw ClientFailure(

@@ -59,8 +59,8 @@ struct ForgetBackupCommand: Previewable {
         try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
             guard try await cluster.postToLeader("/vol/backup/forget", name) else {
                 throw CommandFailure(
-                    "\(cluster.leader.http) keeps no record of backups: it runs an earlier release, "
-                        + "SeaweedFS, or with -disableHttp")
+                    "\(cluster.leader.http) keeps no record of backups: it runs SeaweedFS, "
+                        + "or with -disableHttp")
             }
         }
         var json = JSONWriter(pretty: true)

@@ -50,7 +50,7 @@ final class RemoteSite: SiteAccess {
                 } catch let error as RPCError where error.code == .unimplemented {
                     throw PeerError(
                         .refused,
-                        "\(address) knows no mirrors: it runs SeaweedFS or an earlier release, "
+                        "\(address) knows no mirrors: it runs SeaweedFS, "
                             + "or is another kind of server"
                     )
                 }

@@ -62,7 +62,7 @@ struct TierSurvey {
 
     private func judge(_ rows: [Row]) throws -> [Row] {
         try AdminSession.with(masters) { cluster async throws(CommandFailure) in
-            try await cluster.requireTiering()
+            try await cluster.requireJobs()
             try await cluster.awaitWarmUp()
             var rows = rows
             for (index, folder) in rows.map(\.folder).enumerated() {

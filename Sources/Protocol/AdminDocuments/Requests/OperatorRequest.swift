@@ -30,8 +30,6 @@ package enum OperatorRequest: Sendable, Hashable {
         case encode, tier, decode, verifyShards, discardShards, discardUpload, degrade
 
         /// Whether `/vol/job` takes `dryRun` with this kind.
-        ///
-        /// An earlier master ignores `dryRun`, and would carry out any kind that it knows.
         package var allowsDryRun: Bool {
             switch self {
             case .encode, .tier, .decode, .discardShards: true

@@ -60,12 +60,12 @@ package struct CatalogVolume: Sendable, Codable {
     package var healthy: Bool?
     package var issues: [Reported<VolumeIssue.Kind>]
     package var seaweedFSShards: [SeaweedFSShards]?
-    /// The losses that the volume survives; `nil` from an earlier release.
+    /// The losses that the volume survives; `nil` unless the volume is in use.
     package var survives: Protection?
     package var isFull, isNearlyFull: Bool?
     /// `true` if the volume depends on the object store.
     package var isTiered: Bool?
-    /// The loss that an encoded volume must survive; `nil` from an earlier release.
+    /// The loss that the volume must survive; `nil` unless it is encoded.
     package var failureDomain: String?
     /// The numbers of data and parity shards, such as `10+4`; `nil` unless the volume is encoded.
     package var ratio: String?

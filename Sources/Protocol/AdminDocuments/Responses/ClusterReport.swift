@@ -143,7 +143,7 @@ package struct ClusterReport: Sendable, Codable {
     package var absentServers: [AbsentEntry]?
     package var volumesUnavailable, volumesDiverged, volumesInCompatibilityMode: Int?
     package var volumesEncoded, volumesTiered, volumesLackingShards: Int?
-    /// Whether the catalog is enabled, or `nil` if the leader runs release 0.1.
+    /// Whether the catalog is enabled. Commands of 0.7 take a leader without this field for SeaweedFS.
     package var catalog: Bool?
     package var mirror: MirrorSummary?
     package var lastBackup: BackupEntry?
@@ -171,6 +171,8 @@ package struct ClusterReport: Sendable, Codable {
         self.masters = masters
     }
 
+    /// Whether the leader has made the report, which a follower may have forwarded.
+    package var isFromLeader: Bool { isLeader || volumes != nil }
     /// Whether the cluster is healthy, which only the leader can tell.
-    package var isHealthy: Bool { (isLeader || volumes != nil) && troubles.allSatisfy(\.isNote) }
+    package var isHealthy: Bool { isFromLeader && troubles.allSatisfy(\.isNote) }
 }

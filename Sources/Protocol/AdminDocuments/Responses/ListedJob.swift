@@ -41,7 +41,7 @@ package struct ListedJob: Sendable, Codable {
     package var error, remark: String?
     /// The category of `error`.
     package var cause: Reported<CauseName>?
-    /// Whether a waiting job is only queued behind others; a leader of release 0.2 does not say.
+    /// Whether the job is only queued behind others, and not blocked; `nil` unless it is waiting.
     package var queued: Bool?
     /// The ratio and the replication setting after an encode or decode.
     package var ratio, replication: String?

@@ -152,12 +152,8 @@ extension Protection: Codable {
     private enum Key: CodingKey { case withChanges }
 
     package init(from decoder: any Decoder) throws {
-        let reads = try Losses(from: decoder)
-        // Earlier releases report only one set of numbers.
-        let changes = try decoder.container(keyedBy: Key.self).decodeIfPresent(
-            Losses.self, forKey: .withChanges)
-        self.reads = reads
-        self.changes = changes ?? reads
+        reads = try Losses(from: decoder)
+        changes = try decoder.container(keyedBy: Key.self).decode(Losses.self, forKey: .withChanges)
     }
 
     package func encode(to encoder: any Encoder) throws {
