@@ -33,17 +33,14 @@ struct KeyDeleteCommand: Previewable {
 
     func check() throws { try KeyCommands.check(choice) }
 
-    /// Returns the keys that were in the file; there are none if an earlier run has deleted them.
-    private func delete(in path: String, isDryRun: Bool) throws -> ([RevokedKey], Revocation) {
-        var deleted: [RevokedKey] = []
-        let revocation = try Revocation(choice, in: path, isDryRun: isDryRun) { editor, _ in
-            if editor.keys.contains(where: { choice.fits(name: $0.name, accessKey: $0.accessKey) })
-            {
-                deleted = try editor.delete(choice).map(RevokedKey.init)
+    /// Removes the keys from the file; the edit finds none if an earlier run has deleted them.
+    private func delete(in path: String, isDryRun: Bool) throws -> Revocation {
+        try Revocation(choice, in: path, isDryRun: isDryRun) { editor, _ in
+            let isListed = editor.keys.contains {
+                choice.fits(name: $0.name, accessKey: $0.accessKey)
             }
-            return deleted
+            return isListed ? try editor.delete(choice).map(RevokedKey.init) : []
         }
-        return (deleted, revocation)
     }
 
     private func absence(from path: String) -> String {
@@ -52,23 +49,25 @@ struct KeyDeleteCommand: Previewable {
 
     func preview(_ preview: Preview) throws {
         let path = try file.path()
-        let (deleted, revocation) = try delete(in: path, isDryRun: true)
+        let revocation = try delete(in: path, isDryRun: true)
         guard !revocation.keys.isEmpty else { throw CommandFailure(absence(from: path)) }
-        for key in deleted { preview.add(key.title) { "would be deleted from \(path)" } }
+        for key in revocation.edited { preview.add(key.title) { "would be deleted from \(path)" } }
     }
 
     func run() throws {
         let path = try file.path()
         // A script that revokes a key must not leave it working for lack of -yes.
         if !isConfirmed, isatty(STDIN_FILENO) == 1, Terminal.errorIsTerminal,
-            case let titles = try delete(in: path, isDryRun: true).0.map(\.title), !titles.isEmpty
+            case let titles = try delete(in: path, isDryRun: true).edited.map(\.title),
+            !titles.isEmpty
         {
             try Confirmation.ask(
                 Terminal.line("\(path): \(titles.listed())"), to: "delete permanently",
                 isGiven: false)
         }
-        let (deleted, revocation) = try delete(in: path, isDryRun: false)
+        let revocation = try delete(in: path, isDryRun: false)
         guard !revocation.keys.isEmpty else { try refuseAbsentKey(in: path) }
+        let deleted = revocation.edited
         KeyCommands.report(
             deleted.isEmpty ? revocation.keys : deleted, "deleted", as: format, in: path
         ) {

@@ -27,26 +27,23 @@ struct KeyDisableCommand: Previewable {
 
     func check() throws { try KeyCommands.check(choice) }
 
-    private func disable(in path: String, isDryRun: Bool) throws -> ([RevokedKey], Revocation) {
-        var disabled: [RevokedKey] = []
-        let revocation = try Revocation(choice, in: path, isDryRun: isDryRun) { editor, _ in
-            disabled = try editor.disable(choice).map(RevokedKey.init)
-            return disabled
+    private func disable(in path: String, isDryRun: Bool) throws -> Revocation {
+        try Revocation(choice, in: path, isDryRun: isDryRun) { editor, _ in
+            try editor.disable(choice).map(RevokedKey.init)
         }
-        return (disabled, revocation)
     }
 
     func preview(_ preview: Preview) throws {
         let path = try file.path()
-        for key in try disable(in: path, isDryRun: true).0 {
+        for key in try disable(in: path, isDryRun: true).edited {
             preview.add(key.title) { "would be disabled in \(path)" }
         }
     }
 
     func run() throws {
         let path = try file.path()
-        let (disabled, revocation) = try disable(in: path, isDryRun: false)
-        KeyCommands.report(disabled, "disabled", as: format, in: path) {
+        let revocation = try disable(in: path, isDryRun: false)
+        KeyCommands.report(revocation.edited, "disabled", as: format, in: path) {
             "disabled \($0) in \(path)"
         }
         try revocation.confirm(with: cluster)

@@ -6,7 +6,9 @@ import Model
 /// Takes keys out of use in the key file, and then makes sure that the gateways refuse them.
 struct Revocation {
     private let path: String
-    /// The keys that the edit has revoked, and those of the same choice that were unconfirmed.
+    /// The keys that the edit has revoked.
+    let edited: [RevokedKey]
+    /// ``edited``, and the keys of the same choice that an earlier run has left unconfirmed.
     let keys: [RevokedKey]
     /// The names that the command has chosen as a whole, and that have no working key left.
     private let names: [String]
@@ -18,7 +20,7 @@ struct Revocation {
         _ edit: (inout KeyFileEditor, _ unconfirmed: [RevokedKey]) throws -> [RevokedKey]
     ) throws {
         self.path = path
-        (keys, names, isRepeated) = try KeyFileAccess.change(
+        (edited, keys, names, isRepeated) = try KeyFileAccess.change(
             path, mayBeNew: false, isDryRun: isDryRun
         ) {
             editor, place in
@@ -33,7 +35,7 @@ struct Revocation {
                 choice.accessKey == nil && keys.contains { $0.name == name }
                     && !editor.keys.contains { $0.name == name && $0.state(at: now) == .active }
             }
-            return (keys, names, !earlier.isEmpty)
+            return (new, keys, names, !earlier.isEmpty)
         }
     }
 
