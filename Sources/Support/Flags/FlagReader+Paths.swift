@@ -62,7 +62,7 @@ extension FlagReader {
     }
 
     private func expand(_ path: String, _ found: Found) -> String {
-        let isUnfilled = path.contains(/^\$|\$[({]|\{\{.*\}\}|<[^<>\/]+>/)
+        let isUnfilled = SettingText.isUnfilledPath(path)
         guard isUnfilled || path.hasPrefix("~") else { return path }
         let flag = "\(found.origin)-\(found.name)"
         if sources.holdsStore(path) {

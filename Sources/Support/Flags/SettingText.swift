@@ -42,4 +42,11 @@ package enum SettingText {
     private static func hasTemplateSyntax(_ text: String) -> Bool {
         text.contains(/\$[A-Za-z_({]|<[^<>]+>|\{[^{}]+\}|%[A-Z_]{3,}%/)
     }
+
+    /// Returns whether a path has a variable or an example that nothing has filled in.
+    ///
+    /// The pattern is narrower than that for names, because a real path can contain `$`, `%` or braces.
+    static func isUnfilledPath(_ path: String) -> Bool {
+        path.contains(/^\$|\$[({]|\{\{.*\}\}|<[^<>\/]+>/)
+    }
 }
