@@ -138,7 +138,7 @@ extension VolumeAdmin {
             for problem in findings.flatMap(\.problems) where admin.format == .text {
                 Terminal.out(Terminal.line(problem))
             }
-            // An upgrade must not make a scheduled verification fail.
+            // A server that can never list them must not make every verification fail.
             if let gap = gaps.first(where: \.isUnsupported) {
                 TerminalConsole.terminal.notice(
                     "not all chunked files were checked: \(gap.description)")

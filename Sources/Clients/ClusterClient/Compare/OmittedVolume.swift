@@ -52,7 +52,7 @@ package struct OmittedVolume: Sendable, CustomStringConvertible {
         return all.filter { seen.insert($0.name).inserted }.sorted { $0.name.id < $1.name.id }
     }
 
-    /// Asks a volume server; SeaweedFS and releases before 0.4 name none.
+    /// Asks a volume server; SeaweedFS names none.
     package static func all(on server: PeerAddress, _ channels: PeerChannels)
         async throws(PeerError) -> [OmittedVolume]
     {

@@ -22,7 +22,7 @@ package struct BackupDirectory: Sendable {
     /// A file that is locked along with `folder`, because NFS does not share folder locks between
     /// hosts.
     ///
-    /// The file is missing in a directory that only release 0.2 has written to.
+    /// A directory with only the oldest kind of backup lacks the file.
     private var readersFile: String { folder + "/readers.lock" }
 
     package init(_ path: String, console: any Console, disk: any BackupDisk = PosixDisk()) {
@@ -39,7 +39,7 @@ package struct BackupDirectory: Sendable {
         return nil
     }
 
-    /// Whether root owns any backup file, as happens after release 0.2 has run as root.
+    /// Whether root owns any backup file, which the oldest backups allow even in a user's directory.
     package var hasRootOwnedFiles: Bool {
         ((try? volumes()) ?? []).map(history).contains { history in
             let files = ((try? disk.list(history.folder)) ?? []).map(history.path)

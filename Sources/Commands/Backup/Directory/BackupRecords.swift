@@ -24,11 +24,11 @@ package struct Generation: Codable, Sendable {
     var ids: IssuedIDs
     /// The volumes that the run set out to back up, as file names without an extension.
     var volumes: [String]
-    /// The user's selection of volumes, or `nil` if release 0.2 wrote this generation.
+    /// The user's selection of volumes, or `nil` if the generation does not record it.
     package var scope: VolumeScope?
     /// The volumes without a complete backup.
     ///
-    /// It is `nil` until the run ends. Release 0.2 did not store this field.
+    /// It is `nil` until the run ends, and in a generation that has no ``scope``.
     var failed: [VolumeID]?
     /// A message about volumes or files that the run could not list, and so may have missed.
     package var gap: String?
@@ -70,7 +70,7 @@ struct VolumeBackup: Codable, Sendable {
         var damaged: [String] = []
         /// The size of the source's gaps: damaged regions whose content is unknown.
         var gapBytes: UInt64 = 0
-        /// The base that the volume had in the cluster; release 0.5 did not store it.
+        /// The base that the volume had in the cluster, if the backup records one.
         var base: BaseKind?
 
         var isWhole: Bool { damaged.isEmpty && gapBytes == 0 }
@@ -100,8 +100,8 @@ struct VolumeBackup: Codable, Sendable {
     var collection, replication, ttl, diskType: String
     /// Whether the settings above are those that the volume had in the cluster.
     ///
-    /// It is `nil` in backups made by release 0.2, whose `-ttl` and `-replication` flags could
-    /// override the volume's settings.
+    /// A backup without this field may instead have the values of `-ttl` and `-replication` that
+    /// `weed backup` was given.
     var hasOwnSettings: Bool?
     var generation: Int
     /// The volume's first and previous generations, used to detect pruned generations.
@@ -128,7 +128,7 @@ struct SourcePosition: Codable, Sendable, Equatable {
     static let anchorBytes = 32
 
     var node: String
-    /// The gRPC port of `node`; release 0.2 did not store it.
+    /// The gRPC port of `node`, if the backup records it.
     var grpcPort: Int?
     /// The volume's epoch in the catalog, which changes when a replica is replaced or reconciled.
     var epoch: UInt64?

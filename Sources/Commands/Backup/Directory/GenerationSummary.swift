@@ -95,7 +95,7 @@ package struct GenerationSummary: Sendable {
             // A deleted volume's folder is removed when its last generation is pruned.
             return numbers.isEmpty && generation.failed != nil
         }
-        // Release 0.2 did not record which volumes failed. For its runs, assume pruning if the
+        // A generation may lack the list of failed volumes. In that case, assume pruning if the
         // volume's first backup is no newer than this generation.
         return generation.failed != nil
             || (try? history.backup(later)).map { $0.first <= generation.number } ?? false

@@ -20,8 +20,8 @@ struct Retention: Codable, Sendable, Equatable {
 
     /// Reads the retention settings of a backup directory.
     ///
-    /// The settings file may be damaged, or missing because release 0.2 did not write one. Each
-    /// volume then keeps as many generations as its most recent backup run did.
+    /// The settings file may be damaged or missing. Each volume then keeps as many generations as
+    /// its most recent backup run did.
     init(of directory: BackupDirectory, newest: Generation?) throws {
         let path = "\(directory.folder)/\(Retention.fileName)"
         if directory.disk.exists(path) {

@@ -220,9 +220,9 @@ struct VolumeHistory: Sendable {
 
     /// Removes the folder if it records nothing but the volume's deletion.
     func removeIfDeleted() throws {
-        // Keep the folder if release 0.2, which sets no `hasOwnSettings`, noted the deletion. That
-        // release lists deleted volumes in its generations, so without the folder those generations
-        // would appear to have missed this volume.
+        // Keep the folder if the record of the deletion lacks `hasOwnSettings`. The generations
+        // beside such a record list deleted volumes too, so without the folder they would appear
+        // to have missed this volume.
         let isUnneeded = try generations().allSatisfy { number in
             (try? backup(number)).map { $0.content == nil && $0.hasOwnSettings == true } ?? false
         }

@@ -236,7 +236,7 @@ struct FileRestorer: Sendable {
         let ttls = needle.ttl.isNone ? [.none, volumeTTL] : [needle.ttl]
         guard ttls.contains(where: { $0.seconds == status.ttl.seconds }) else { return false }
         if let digest = status.metadataDigest { return digest == needle.metadataDigest }
-        // Older servers send no hash of the metadata. Compare record sizes instead, unless the
+        // SeaweedFS sends no hash of the metadata. Compare record sizes instead, unless the
         // server may have added a modification time or a TTL.
         return size == needle.recordSize || needle.lastModified == nil || needle.ttl != status.ttl
     }

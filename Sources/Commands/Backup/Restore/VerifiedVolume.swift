@@ -32,7 +32,7 @@ struct VerifiedVolume: Sendable {
 
     /// Returns the TTL that the volume had in the cluster.
     ///
-    /// A backup made by release 0.2 may store the value of `weed backup -ttl` instead of the
+    /// A backup without `hasOwnSettings` may store the value of `weed backup -ttl` instead of the
     /// volume's TTL. For those backups the TTL is inferred from the files, which inherit the
     /// volume's TTL unless they have their own.
     func ownTTL() throws -> TimeToLive {

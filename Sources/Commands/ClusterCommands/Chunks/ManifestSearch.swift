@@ -9,7 +9,7 @@ struct ManifestSearch: Sendable {
     struct Gap: Error, Sendable {
         let volume: VolumeID
         let reason: String
-        /// Whether the cause is a release or a setting that cannot list files, rather than an
+        /// Whether the cause is SeaweedFS or a setting that cannot list files, rather than an
         /// outage or damage.
         var isUnsupported = false
 
@@ -114,7 +114,7 @@ struct ManifestSearch: Sendable {
             throw Gap(volume: id, reason: "\(error)")
         }
         if response.status == 200, let page = response.decoded(Page.self) { return page }
-        // SeaweedFS and earlier releases take the path for a malformed file id.
+        // SeaweedFS takes the path for a malformed file id.
         guard response.status != 400 else {
             let reason = "\(node.http) cannot list chunked files: upgrade it"
             throw Gap(volume: id, reason: reason, isUnsupported: true)

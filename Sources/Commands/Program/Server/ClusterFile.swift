@@ -23,7 +23,7 @@ struct ClusterFile: Sendable {
         var masters: [String]
         /// The cluster's recovery number, which increases with each forced recovery of the masters.
         ///
-        /// Earlier releases did not store it.
+        /// A stored file may lack it.
         var epoch: UInt64?
         var site: SiteState?
     }
