@@ -19,26 +19,17 @@ public enum OfflineCompaction {
         package var isSkipped = false
     }
 
-    /// Compacts a volume while holding the lock of its directory.
+    /// Compacts a volume of a locked directory.
     ///
     /// Blocks. Crash-safe at every step. The volume's files keep their owner and mode. An expired
     /// file is dropped only if the directory shows that its time has passed, whatever the clock says.
-    /// - Parameter bytesPerSecond: The rate limit of the copy, or 0 for none.
-    public static func run(
-        directory: String, name: VolumeName, bytesPerSecond: Int = 0, logger: Logger
-    ) throws(NeedleError) -> Report {
-        try run(
-            in: try OfflineDirectory(directory), indexDirectory: nil, name: name,
-            bytesPerSecond: bytesPerSecond, logger: logger)
-    }
-
-    /// Compacts a volume in a directory that is already locked.
     ///
     /// With a `threshold`, a volume is skipped unless its garbage ratio is higher, or damage has made it
     /// read-only until it is compacted.
+    /// - Parameter bytesPerSecond: The rate limit of the copy, or 0 for none.
     package static func run(
-        in directory: OfflineDirectory, indexDirectory: String?, name: VolumeName,
-        bytesPerSecond: Int, trustsClock: Bool = false, threshold: Double? = nil, logger: Logger
+        in directory: OfflineDirectory, indexDirectory: String? = nil, name: VolumeName,
+        bytesPerSecond: Int = 0, trustsClock: Bool = false, threshold: Double? = nil, logger: Logger
     ) throws(NeedleError) -> Report {
         defer { withExtendedLifetime(directory) {} }
         let paths = VolumePaths(

@@ -189,11 +189,8 @@ public struct LegacyIndexRows: Sendable {
 extension Volume {
     /// Starts to export the volume's current index in SeaweedFS's `.idx` format.
     ///
-    /// Blocks.
-    public func legacyIndex() throws(NeedleError) -> LegacyIndexRows { try legacyIndex(width: nil) }
-
-    /// Like ``legacyIndex()``, for a reader whose width may be known.
-    package func legacyIndex(width: OffsetWidth?) throws(NeedleError) -> LegacyIndexRows {
+    /// Blocks. Pass the reader's `width` if it is known.
+    package func legacyIndex(width: OffsetWidth? = nil) throws(NeedleError) -> LegacyIndexRows {
         do {
             return try LegacyIndexRows(self, width: width)
         } catch .index(_, let reason) {

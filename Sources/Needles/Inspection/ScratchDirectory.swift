@@ -26,10 +26,8 @@ package final class ScratchDirectory: Sendable {
     private let lock: DirectoryLock?
     private let registration: Int
 
-    package convenience init() throws(NeedleError) { try self.init(freeBytes: 0) }
-
     /// Creates the directory on a file system that has at least `freeBytes` available.
-    package init(freeBytes: UInt64) throws(NeedleError) {
+    package init(freeBytes: UInt64 = 0) throws(NeedleError) {
         ScratchDirectory.sweep
         var path = ""
         var lock = DirectoryLock?.none

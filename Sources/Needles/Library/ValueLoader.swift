@@ -11,7 +11,7 @@ struct LoadedValue: Sendable {
 
 /// Reads whole values for the async calls, on the caller's thread if they are cached.
 ///
-/// The shortcuts handle only intact records. All else goes to ``Volume/read(_:cookie:includeDeleted:)``,
+/// The shortcuts handle only intact records. All else goes to `Volume.read`,
 /// which repairs the index, lists damage and words the errors.
 struct ValueLoader: Sendable {
     enum Outcome {

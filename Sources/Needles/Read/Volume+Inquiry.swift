@@ -55,15 +55,9 @@ extension Volume {
     /// reading its data.
     ///
     /// Returns `false` if the needle is missing or deleted, or the cookie does not match. Blocks.
-    public func isChunkManifest(
-        _ key: NeedleKey, cookie: UInt32
-    ) throws(NeedleError) -> Bool {
-        try isChunkManifest(key, cookie: cookie, acceptsOutdated: false)
-    }
-
     /// With `acceptsOutdated`, this also answers for a key that ``mayBeOutdated(_:)``.
     package func isChunkManifest(
-        _ key: NeedleKey, cookie: UInt32, acceptsOutdated: Bool
+        _ key: NeedleKey, cookie: UInt32, acceptsOutdated: Bool = false
     ) throws(NeedleError) -> Bool {
         guard let (generation, entry) = try locateRepairing(key, onlyCurrent: !acceptsOutdated),
             !entry.isDeleted,

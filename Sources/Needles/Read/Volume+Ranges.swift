@@ -28,16 +28,7 @@ extension Volume {
     /// head can be prepended (``ByteBuffer/prependBuffer(_:)``) without copying the data.
     ///
     /// Returns `nil` if this fast path does not apply for any reason. The caller then falls back to
-    /// ``readCached(_:cookie:includeDeleted:)``.
-    public func readRanges(
-        _ key: NeedleKey, cookie: UInt32, into buffer: inout ByteBuffer, headroom: Int
-    ) -> NeedleRanges? {
-        var isOnItsWay = false
-        return readRanges(
-            key, cookie: cookie, into: &buffer, headroom: headroom, isOnItsWay: &isOnItsWay)
-    }
-
-    /// Like ``readRanges(_:cookie:into:headroom:)``, but also reports a page cache miss.
+    /// ``readCached(_:cookie:includeDeleted:extent:)``.
     ///
     /// `isOnItsWay` is set if the record was not cached, in which case the kernel has started to
     /// read it.

@@ -9,15 +9,9 @@ extension Volume {
     /// Returns the cookie and size field of a key's newest record.
     ///
     /// Returns `nil` if the key is unknown or its file is deleted. Blocks on the disk.
-    public func cookie(
-        of key: NeedleKey
-    ) throws(NeedleError) -> (cookie: UInt32, size: UInt32)? {
-        try cookie(of: key, acceptsOutdated: false)
-    }
-
     /// With `acceptsOutdated`, this also answers for a key that ``mayBeOutdated(_:)``.
     package func cookie(
-        of key: NeedleKey, acceptsOutdated: Bool
+        of key: NeedleKey, acceptsOutdated: Bool = false
     ) throws(NeedleError) -> (cookie: UInt32, size: UInt32)? {
         guard let (generation, entry) = try locateRepairing(key, onlyCurrent: !acceptsOutdated),
             !entry.isDeleted

@@ -10,15 +10,9 @@ extension Volume {
     ///
     /// The index lookup avoids disk I/O only if the volume has a ``DiskMonitor``, which servers use
     /// to detect stalled disks. Without a monitor, the lookup may block.
-    public func readCached(
-        _ key: NeedleKey, cookie: UInt32, includeDeleted: Bool = false
-    ) throws(NeedleError) -> ReadOutcome {
-        try readCached(key, cookie: cookie, includeDeleted: includeDeleted, extent: .whole)
-    }
-
-    /// Like ``readCached(_:cookie:includeDeleted:)``, for a caller that may need less than the whole file.
+    /// A caller that needs less than the whole file says so with `extent`.
     package func readCached(
-        _ key: NeedleKey, cookie: UInt32, includeDeleted: Bool, extent: ReadExtent
+        _ key: NeedleKey, cookie: UInt32, includeDeleted: Bool = false, extent: ReadExtent = .whole
     ) throws(NeedleError) -> ReadOutcome {
         let located: (Generation, IndexEntry)?
         do {
@@ -47,21 +41,15 @@ extension Volume {
     /// A damaged index is rebuilt first, which reads the whole volume. Throws `.damaged` if the result
     /// may be outdated, until ``setReadOnly(_:canDelete:)`` accepts the loss that has caused this.
     ///
+    /// Up to 1 MiB is loaded from shards into memory. With `streamsBase`, every large needle stays
+    /// in its shards, at the cost of reading it twice. With `acceptsOutdated`, a key that
+    /// ``mayBeOutdated(_:)`` is read anyway. A local record of up to `loadedSize` bytes comes in
+    /// memory, so that a caller who wants all of it reads it once.
+    ///
     /// - Returns: `nil` if the needle is unknown, has expired or has another cookie. A deleted
     ///   needle is returned only with `includeDeleted`.
-    public func read(
-        _ key: NeedleKey, cookie: UInt32, includeDeleted: Bool = false
-    ) throws(NeedleError) -> StoredNeedle? {
-        try read(key, cookie: cookie, includeDeleted: includeDeleted, streamsBase: false)
-    }
-
-    /// Like ``read(_:cookie:includeDeleted:)``, which loads up to 1 MiB from shards into memory.
-    ///
-    /// With `streamsBase`, every large needle stays in its shards, at the cost of reading it twice.
-    /// With `acceptsOutdated`, a key that ``mayBeOutdated(_:)`` is read anyway. A local record of up
-    /// to `loadedSize` bytes comes in memory, so that a caller who wants all of it reads it once.
     package func read(
-        _ key: NeedleKey, cookie: UInt32, includeDeleted: Bool = false, streamsBase: Bool,
+        _ key: NeedleKey, cookie: UInt32, includeDeleted: Bool = false, streamsBase: Bool = false,
         acceptsOutdated: Bool = false, extent: ReadExtent = .whole, loadedSize: UInt64 = 0
     ) throws(NeedleError) -> StoredNeedle? {
         guard let (generation, entry) = try locateRepairing(key, onlyCurrent: !acceptsOutdated),

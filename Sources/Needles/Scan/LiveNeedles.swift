@@ -22,12 +22,10 @@ public struct LiveNeedles: Sendable {
     private var damage: [(range: Range<UInt64>, error: NeedleError)] = []
 
     /// Starts an iteration that stops at the current end of the volume.
-    public init(_ volume: Volume) { self.init(volume, acceptsOutdated: false) }
-
-    /// With `acceptsOutdated`, the files that a gap may have superseded are returned too.
     ///
+    /// With `acceptsOutdated`, the files that a gap may have superseded are returned too.
     /// With `omitsContent`, the data of large files is neither read nor verified, unless it is gzip.
-    package init(_ volume: Volume, acceptsOutdated: Bool, omitsContent: Bool = false) {
+    package init(_ volume: Volume, acceptsOutdated: Bool = false, omitsContent: Bool = false) {
         self.omitsContent = omitsContent
         self.volume = volume
         self.acceptsOutdated = acceptsOutdated

@@ -81,16 +81,6 @@ public struct VolumeContents {
         return nil
     }
 
-    /// Returns whether a record with this size field and checksum stores an empty file.
-    public static func isEmptyFile(size: UInt32, checksum: UInt32) -> Bool {
-        RecordChecksum.isEmptyFile(size: size, checksum: checksum)
-    }
-
-    /// Returns whether two checksums are equal, allowing either to be in the legacy form.
-    public static func isSame(_ one: UInt32, _ other: UInt32) -> Bool {
-        RecordChecksum.isSame(one, other)
-    }
-
     /// Opens the newest index that belongs to this revision of the data file.
     private static func index(of data: DataFile, _ paths: VolumePaths) throws(NeedleError)
         -> NeedleIndex?

@@ -79,12 +79,6 @@ extension VolumeStore {
         table.state.withLock { $0.unserved.values.sorted { $0.id < $1.id } }
     }
 
-    /// The messages that report unsupported volumes and volumes that failed to open.
-    ///
-    /// Messages about unsupported volumes are keyed by the directory's path. Messages about failed
-    /// volumes are keyed by `ProblemPlace.volumes(in:)`.
-    public var unservedProblems: [String: String] { closedVolumeProblems.texts }
-
     /// The problems of all directories, except for damage in open volumes.
     package var problems: [DirectoryProblem] {
         let withdrawn = directoryFailures

@@ -187,7 +187,7 @@ package final class DetachedCopy: Sendable {
         let stored = try readBuffer(file, at: footer, count: 4).getInteger(at: 0, as: UInt32.self)
         let remains = try DataFile(volume: paths.name.id, opening: file).remains(of: entry)
         return (remains.checksums + [stored].compactMap(\.self)).contains {
-            VolumeContents.isSame($0, checksum)
+            RecordChecksum.isSame($0, checksum)
         }
     }
 

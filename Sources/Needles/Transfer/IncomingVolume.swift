@@ -5,7 +5,7 @@ import Locks
 
 /// A volume that is being copied from another server.
 ///
-/// The volume id is reserved, but the volume is not visible until ``finish(info:)`` returns. An
+/// The volume id is reserved, but the volume is not visible until `finish` returns. An
 /// existing local replica keeps serving until then. The caller must either finish the copy or call
 /// ``abandon()``. Files left by a crash are removed at the next startup.
 public final class IncomingVolume: Sendable {
@@ -147,18 +147,13 @@ public final class IncomingVolume: Sendable {
     /// Syncs the files, builds the index and mounts the volume.
     ///
     /// Blocks while the whole file is read. `info` is the content of the `.vif` (volume info) file.
-    /// With `isHeld`, the volume starts with the hold ``VolumeHold/waiting``, which tells the
-    /// volume server to delay client writes and deletes.
-    public func finish(info: [UInt8]?, isHeld: Bool = false) throws(NeedleError) -> Volume {
-        try finish(info: info, hold: isHeld ? .waiting : .none) { _, _ in }
-    }
-
-    /// Finishes the copy and mounts it, with writes and deletes blocked as `hold` specifies.
+    /// Writes and deletes are blocked as `hold` specifies.
     ///
     /// If a local replica exists, its writes are stopped and `approve(replica, copy)` is called. If
     /// `approve` throws, the replica is kept.
     package func finish(
-        info: [UInt8]?, hold: VolumeHold, approve: (Volume, Volume) throws(NeedleError) -> Void
+        info: [UInt8]?, hold: VolumeHold = .none,
+        approve: (Volume, Volume) throws(NeedleError) -> Void = { _, _ in }
     ) throws(NeedleError) -> Volume {
         let environment = store.environment(directory)
         let damaged = try self.check(CopyOrigin())
@@ -273,19 +268,13 @@ extension VolumeStore {
     /// Blocks. The directory is chosen as for a new volume, among those with enough space. A
     /// mounted replica of the volume keeps serving until the complete copy replaces it.
     ///
+    /// A thin replica needs no free slot. The leader tells replicas apart by their directories, so
+    /// its copy may replace one out of reach.
+    ///
     /// - Throws: If this server has the volume but does not serve it, or if an unavailable
     ///   directory may contain it.
-    public func receive(
-        _ id: VolumeID, collection: String, diskType: String, length: UInt64
-    ) throws(NeedleError) -> IncomingVolume {
-        try receive(id, collection: collection, diskType: diskType, length: length, isThin: false)
-    }
-
-    /// Starts to receive a replica, which needs no free slot if it is thin.
-    ///
-    /// The leader tells replicas apart by their directories, so its copy may replace one out of reach.
     package func receive(
-        _ id: VolumeID, collection: String, diskType: String, length: UInt64, isThin: Bool,
+        _ id: VolumeID, collection: String, diskType: String, length: UInt64, isThin: Bool = false,
         isForLeader: Bool = false
     ) throws(NeedleError) -> IncomingVolume {
         guard length >= UInt64(SuperBlock.length) else {

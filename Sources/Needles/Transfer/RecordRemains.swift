@@ -1,4 +1,5 @@
 import Model
+import Platform
 
 /// The evidence from a damaged record that identifies which version of the file it held.
 package struct RecordRemains: Sendable, Equatable {
@@ -16,7 +17,7 @@ package struct RecordRemains: Sendable, Equatable {
 
     /// Returns whether the damaged record held the version of the file whose data has `checksum`.
     package func prove(checksum: UInt32) -> Bool {
-        checksums.contains { VolumeContents.isSame($0, checksum) }
+        checksums.contains { RecordChecksum.isSame($0, checksum) }
     }
 
     /// Like ``prove(checksum:)``, but also accepts a record of equal length as the same version.

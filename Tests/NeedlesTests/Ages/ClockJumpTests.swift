@@ -164,7 +164,7 @@ private struct ClockSimulation {
         let bench = try benchWithExpiredFiles(10)
         func compact() throws -> OfflineCompaction.Report {
             try OfflineCompaction.run(
-                directory: bench.scratch.path, name: bench.name, logger: quiet)
+                in: OfflineDirectory(bench.scratch.path), name: bench.name, logger: quiet)
         }
         try bench.scratch.write("clock.state", Array("1 damaged\n".utf8))
         let doubtful = try compact()

@@ -227,7 +227,7 @@ import Testing
         volume.close()
         let before = try bench.scratch.bytes("1.dat").count
         let report = try OfflineCompaction.run(
-            directory: bench.scratch.path, name: bench.name, logger: quiet)
+            in: OfflineDirectory(bench.scratch.path), name: bench.name, logger: quiet)
         #expect(report.bytesBefore == UInt64(before) && report.revision == 1)
         #expect(report.bytesAfter == UInt64(try bench.scratch.bytes("1.dat").count))
         #expect(report.needlesAfter == 25)
@@ -237,7 +237,7 @@ import Testing
         let lock = try OfflineDirectory(bench.scratch.path)
         #expect(throws: NeedleError.inUse(directory: bench.scratch.path, pid: Int(getpid()))) {
             try OfflineCompaction.run(
-                directory: bench.scratch.path, name: bench.name, logger: quiet)
+                in: OfflineDirectory(bench.scratch.path), name: bench.name, logger: quiet)
         }
         withExtendedLifetime(lock) {}
     }

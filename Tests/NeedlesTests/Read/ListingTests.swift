@@ -158,7 +158,7 @@ import Testing
             directory: bench.scratch.path, indexDirectory: indexes.path, name: bench.name
         ).export(to: bench.paths.legacyIndex, .four)
         _ = try OfflineCompaction.run(
-            directory: bench.scratch.path, name: bench.name, logger: quiet)
+            in: OfflineDirectory(bench.scratch.path), name: bench.name, logger: quiet)
         let (again, report) = try bench.open()
         defer { again.close() }
         #expect(try again.liveSet() == live && report.scannedBytes == 0)

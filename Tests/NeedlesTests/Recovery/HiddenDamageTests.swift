@@ -118,7 +118,7 @@ import Testing
         let path = bench.scratch.path
         let bytes = try bench.scratch.bytes("1.dat")
         let error = #expect(throws: NeedleError.self) {
-            try OfflineCompaction.run(directory: path, name: bench.name, logger: quiet)
+            try OfflineCompaction.run(in: OfflineDirectory(path), name: bench.name, logger: quiet)
         }
         #expect(error?.description.contains("-dir.idx") == true)
         #expect(try bench.scratch.bytes("1.dat") == bytes)
@@ -133,7 +133,7 @@ import Testing
         let (bench, record, _) = try make(isKilled: false)
         try zero(bench, record.lowerBound..<record.lowerBound + 16)
         _ = try OfflineCompaction.run(
-            directory: bench.scratch.path, name: bench.name, logger: quiet)
+            in: OfflineDirectory(bench.scratch.path), name: bench.name, logger: quiet)
         let (volume, _) = try bench.open()
         defer { volume.close() }
         #expect(throws: NeedleError.self) { try volume.get(1) }
@@ -170,7 +170,8 @@ import Testing
         let names = indexes.names
         do throws(NeedleError) {
             let name = VolumeName(collection: "", id: 1)
-            _ = try OfflineCompaction.run(directory: data.path, name: name, logger: quiet)
+            _ = try OfflineCompaction.run(
+                in: OfflineDirectory(data.path), name: name, logger: quiet)
             #expect(loss == .nothing)
         } catch {
             let problem = loss == .index ? "cannot be read" : "shows that data was lost"

@@ -158,6 +158,15 @@ final class Bench {
 let quiet = Logger.silent
 
 extension Volume {
+    /// Reads on the fast path, for tests that do not ask about the page cache.
+    func readRanges(
+        _ key: NeedleKey, cookie: UInt32, into buffer: inout ByteBuffer, headroom: Int
+    ) -> NeedleRanges? {
+        var isOnItsWay = false
+        return readRanges(
+            key, cookie: cookie, into: &buffer, headroom: headroom, isOnItsWay: &isOnItsWay)
+    }
+
     /// Writes and waits.
     @discardableResult
     func put(
