@@ -74,7 +74,7 @@ struct VolumeEnvironment: Sendable {
 /// syncs it, publishes it and acknowledges it (`docs/internals/storage.md`, write path).
 public final class Volume: Sendable {
     /// Bodies above this many bytes are read as ``StoredNeedle/Body/file(_:)``.
-    public static let largeBodyBytes = 64 << 10
+    package static let largeBodyBytes = 64 << 10
     /// The number of unindexed needles that triggers a checkpoint.
     static let checkpointEntries = 65_536
     /// The unindexed bytes that trigger a checkpoint, which bounds the recovery scan.

@@ -1,20 +1,20 @@
 import Locks
-public import Log
-public import Model
+package import Log
+package import Model
 import Platform
 
 /// Compacts one volume of a directory that no server uses.
-public enum OfflineCompaction {
+package enum OfflineCompaction {
     /// The result of a compaction.
-    public struct Report: Sendable, Equatable {
+    package struct Report: Sendable, Equatable {
         /// The size of the data file before and after.
-        public let bytesBefore, bytesAfter: UInt64
+        package let bytesBefore, bytesAfter: UInt64
         /// The number of needles before and after, including replaced and deleted ones.
-        public let needlesBefore, needlesAfter: UInt64
+        package let needlesBefore, needlesAfter: UInt64
         /// The number of times the volume has been compacted, including this time.
-        public let revision: UInt16
+        package let revision: UInt16
         /// The messages from the volume's recovery.
-        public let notes: [String]
+        package let notes: [String]
         /// Whether the volume had too little garbage, and was left as it was.
         package var isSkipped = false
     }

@@ -6,7 +6,7 @@ import Locks
 ///
 /// This maintenance work yields to clients. While client requests arrive, it gets a quarter of the
 /// configured rate. If no rate is configured, it pauses for about half of the time instead.
-public final class MaintenanceBudget: Sendable {
+package final class MaintenanceBudget: Sendable {
     /// The factor by which the rate is reduced while clients are active.
     static let busySlowdown = 4
     /// The interval at which client activity is sampled.
@@ -24,15 +24,15 @@ public final class MaintenanceBudget: Sendable {
     }
 
     /// The rate limit, or 0 for none.
-    public let bytesPerSecond: Int
+    package let bytesPerSecond: Int
     private let state = Mutex(State())
     private let requests = Callback<Void, UInt64>()
 
     /// Creates a budget; a rate of 0 means no limit.
-    public init(bytesPerSecond: Int = 0) { self.bytesPerSecond = bytesPerSecond }
+    package init(bytesPerSecond: Int = 0) { self.bytesPerSecond = bytesPerSecond }
 
     /// Sets the source of the total client request count, which is used to detect activity.
-    public func giveWay(to requests: @escaping @Sendable () -> UInt64) {
+    package func giveWay(to requests: @escaping @Sendable () -> UInt64) {
         self.requests.set(requests)
     }
 
@@ -73,7 +73,7 @@ public final class MaintenanceBudget: Sendable {
 /// Rate-limits one maintenance task.
 ///
 /// Pauses are not capped, so a large record is followed by a proportionally long pause.
-public struct Pacer: Sendable {
+package struct Pacer: Sendable {
     /// The number of bytes that accumulate before they are charged to the rate limit.
     static let step = 256 << 10
     /// The maximum sleep between cancellation checks, which bounds the delay of a shutdown.
@@ -87,7 +87,7 @@ public struct Pacer: Sendable {
     private var began = ContinuousClock.now
 
     /// Creates a pacer that obeys both the shared `budget` and its own rate (0 for no limit).
-    public init(_ budget: MaintenanceBudget?, bytesPerSecond: Int = 0) {
+    package init(_ budget: MaintenanceBudget?, bytesPerSecond: Int = 0) {
         self.budget = budget
         self.bytesPerSecond = bytesPerSecond
     }
@@ -97,7 +97,7 @@ public struct Pacer: Sendable {
     }
 
     /// Charges `bytes` of work and returns how long to pause.
-    public mutating func pause(
+    package mutating func pause(
         after bytes: Int, now: ContinuousClock.Instant = .now
     ) -> Duration {
         owed += bytes

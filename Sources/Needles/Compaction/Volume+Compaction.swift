@@ -19,7 +19,7 @@ extension Volume {
     }
 
     /// Discards the copy that ``compact()`` made, if there is one.
-    public func discardCompaction() { compactor.discard(for: self) }
+    package func discardCompaction() { compactor.discard(for: self) }
 
     /// Like ``discardCompaction()``, but also stops a ``compact()`` that is still copying.
     package func abortCompaction() { compactor.abort(for: self) }

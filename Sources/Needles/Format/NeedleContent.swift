@@ -173,7 +173,7 @@ public struct StoredNeedle: Sendable {
 }
 
 /// The result of a non-blocking read.
-public enum ReadOutcome: Sendable {
+package enum ReadOutcome: Sendable {
     /// The needle.
     case found(StoredNeedle)
     /// The needle is unknown, deleted or expired, or the cookie does not match.

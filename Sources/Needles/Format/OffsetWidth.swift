@@ -74,13 +74,13 @@ extension Volume {
 
 extension VolumeStore {
     /// The offset width of the cluster's SeaweedFS build, or `nil` if unknown.
-    public var offsetWidth: OffsetWidth? { offsets.width }
+    package var offsetWidth: OffsetWidth? { offsets.width }
 
     /// Whether ``offsetWidth`` is known.
-    public var knowsOffsetWidth: Bool { offsetWidth != nil }
+    package var knowsOffsetWidth: Bool { offsetWidth != nil }
 
     /// Records the width that a SeaweedFS peer reported.
     ///
     /// A width found in local volumes takes precedence.
-    public func tell(_ width: OffsetWidth) { offsets.tell(width) }
+    package func tell(_ width: OffsetWidth) { offsets.tell(width) }
 }

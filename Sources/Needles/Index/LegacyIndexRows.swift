@@ -11,9 +11,9 @@ import Locks
 ///
 /// Entries are in key order, except that the last entry points to the last record of the data file,
 /// because SeaweedFS checks that record for completeness. No transaction stays open between pieces.
-public struct LegacyIndexRows: Sendable {
+package struct LegacyIndexRows: Sendable {
     /// The total length of the `.idx` in bytes.
-    public let length: UInt64
+    package let length: UInt64
 
     /// The number of LMDB entries read for one piece.
     private let entriesPerPiece: Int
@@ -83,14 +83,14 @@ public struct LegacyIndexRows: Sendable {
     }
 
     /// Whether the volume has changed since the export began.
-    public var isOutdated: Bool {
+    package var isOutdated: Bool {
         volume.state.withLock { $0.end != end || $0.generation !== generation }
     }
 
     /// Returns the next piece, which may be empty, or `nil` at the end.
     ///
     /// Blocks. If the index is corrupt, rebuilds it and throws.
-    public mutating func next() throws(NeedleError) -> [UInt8]? {
+    package mutating func next() throws(NeedleError) -> [UInt8]? {
         do {
             return try piece()
         } catch .index(_, let reason) {

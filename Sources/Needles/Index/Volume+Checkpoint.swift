@@ -37,7 +37,7 @@ extension Volume {
     ///
     /// Blocks. Syncs the data file, commits the entries and the watermark in one transaction, and
     /// only then drops the entries from memory (`docs/internals/storage.md`, write path).
-    public func checkpoint() throws(NeedleError) {
+    package func checkpoint() throws(NeedleError) {
         let result = maintenance.withLock { _ in
             Result { () throws(NeedleError) in try checkpointLocked() }
         }
@@ -181,7 +181,7 @@ extension Volume {
     /// Completes queued writes, checkpoints the index and closes the volume.
     ///
     /// Blocks.
-    public func close() {
+    package func close() {
         finish()
         release()
     }

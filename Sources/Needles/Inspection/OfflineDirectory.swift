@@ -2,12 +2,12 @@ import Glibc
 import Platform
 
 /// A lock that keeps servers out of a volume directory until this value is released.
-public struct OfflineDirectory: Sendable {
+package struct OfflineDirectory: Sendable {
     private let lock: DirectoryLock
     let path: String
 
     /// Locks `path`; throws ``NeedleError/inUse(directory:pid:)`` while a server runs.
-    public init(_ path: String) throws(NeedleError) {
+    package init(_ path: String) throws(NeedleError) {
         let isNew = !PosixDisk().exists(path + "/volume.lock")
         lock = try DirectoryLock.engine(path)
         self.path = path

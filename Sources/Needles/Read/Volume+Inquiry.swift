@@ -1,10 +1,10 @@
 import Bytes
-public import Model
+package import Model
 import Locks
 
 extension Volume {
     /// The volume's replication setting.
-    public var replication: ReplicaPlacement { state.withLock { $0.replication } }
+    package var replication: ReplicaPlacement { state.withLock { $0.replication } }
 
     /// Whether writes are refused.
     public var isReadOnly: Bool { state.withLock { refusesWrites($0) != nil } }
@@ -14,26 +14,26 @@ extension Volume {
 
     /// The error message for a write of key 0 with cookie 0, whose record header recovery would
     /// mistake for unused space.
-    public static let zeroIDRefusal =
+    package static let zeroIDRefusal =
         "key 0 with cookie 0 cannot be stored: its record would look like unused space; use a file "
         + "id assigned by the master"
 
     /// Whether the volume refuses deletes as well as writes, until it is reopened or repaired.
     ///
     /// An operator's read-only mark does not count, because it does not indicate bad data.
-    public var isFrozen: Bool { state.withLock { $0.restrictions.isFrozen } }
+    package var isFrozen: Bool { state.withLock { $0.restrictions.isFrozen } }
 
     /// Returns whether a key has a needle, including a deleted one that is not yet compacted.
     ///
     /// May wait for the disk when the index is not in memory.
-    public func isKnown(_ key: NeedleKey) throws(NeedleError) -> Bool {
+    package func isKnown(_ key: NeedleKey) throws(NeedleError) -> Bool {
         try locate(key) != nil
     }
 
     /// Returns the largest live or deleted key below `limit`, or 0 if there is none.
     ///
     /// May wait for the disk when the index is not in memory.
-    public func largestKey(below limit: NeedleKey) throws(NeedleError) -> NeedleKey {
+    package func largestKey(below limit: NeedleKey) throws(NeedleError) -> NeedleKey {
         let (generation, recent) = state.withLock { state in
             let keys = [state.recent, state.flushing ?? RecentMap()].lazy.map { table in
                 table.entries.lazy.map(\.key).filter { $0 < limit }.max() ?? 0
@@ -46,7 +46,7 @@ extension Volume {
     /// Returns whether a key has a needle that is not deleted.
     ///
     /// May wait for the disk.
-    public func isLive(_ key: NeedleKey) throws(NeedleError) -> Bool {
+    package func isLive(_ key: NeedleKey) throws(NeedleError) -> Bool {
         guard let (_, entry) = try locateRepairing(key, onlyCurrent: true) else { return false }
         return !entry.isDeleted
     }

@@ -1,24 +1,24 @@
-public import Bytes
-public import Model
+package import Bytes
+package import Model
 import Platform
 
 /// The positions of a needle's fields in the buffer that holds its record.
 ///
 /// Covers only the common case: a non-empty needle that has no TTL or custom headers and is not a
 /// chunk manifest.
-public struct NeedleRanges: Sendable, Equatable {
+package struct NeedleRanges: Sendable, Equatable {
     /// The data as stored, its checksum verified.
-    public let data: Range<Int>
+    package let data: Range<Int>
     /// The stored file name; empty for none.
-    public let name: Range<Int>
+    package let name: Range<Int>
     /// The stored content type; empty for none.
-    public let mime: Range<Int>
+    package let mime: Range<Int>
     /// The modification time in Unix seconds; 0 for none.
-    public let lastModified: UInt64
+    package let lastModified: UInt64
     /// CRC-32C of the stored data: the ETag.
-    public let checksum: UInt32
+    package let checksum: UInt32
     /// Whether the data is gzip.
-    public let isCompressed: Bool
+    package let isCompressed: Bool
 }
 
 extension Volume {

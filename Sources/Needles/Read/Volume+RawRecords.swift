@@ -1,10 +1,10 @@
 import Bytes
-public import Model
+package import Model
 import Locks
 
 extension Volume {
     /// The size limit of ``rawRecord(at:size:)``, in bytes.
-    public static let rawRecordBytes = 512 << 20
+    package static let rawRecordBytes = 512 << 20
 
     /// Returns the cookie and size field of a key's newest record.
     ///
@@ -29,7 +29,7 @@ extension Volume {
     ///
     /// Blocks. Throws ``NeedleError/damaged(_:offset:expected:found:)`` if the record there has
     /// another key or size.
-    public func needle(
+    package func needle(
         _ key: NeedleKey, at offset: UInt64, size: UInt32
     ) throws(NeedleError) -> StoredNeedle {
         let (data, isClosed) = state.withLock { ($0.generation.data, $0.isClosed) }
@@ -56,7 +56,7 @@ extension Volume {
     ///
     /// Blocks on the disk. Throws ``NeedleError/damaged(_:offset:expected:found:)`` when no record
     /// with the size field `size` begins there.
-    public func rawRecord(at offset: UInt64, size: UInt32) throws(NeedleError) -> [UInt8] {
+    package func rawRecord(at offset: UInt64, size: UInt32) throws(NeedleError) -> [UInt8] {
         let (data, end, isClosed) = state.withLock {
             ($0.generation.data, $0.end, $0.isClosed)
         }
@@ -87,7 +87,7 @@ extension Volume {
     /// This works for deleted files too, whose offsets a SeaweedFS index still lists. Blocks.
     /// Throws ``NeedleError/damaged(_:offset:expected:found:)`` if no record of `key` starts at
     /// `offset`.
-    public func trace(
+    package func trace(
         of key: NeedleKey, at offset: UInt64
     ) throws(NeedleError) -> (cookie: UInt32, appendedAt: UInt64) {
         let (data, end, isClosed) = state.withLock { ($0.generation.data, $0.end, $0.isClosed) }

@@ -1,5 +1,5 @@
 import Bytes
-public import Model
+package import Model
 import Locks
 
 extension Volume {

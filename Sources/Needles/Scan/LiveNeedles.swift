@@ -3,7 +3,7 @@ import Model
 import Locks
 
 /// Iterates over the current version of every file in a volume, in data file order.
-public struct LiveNeedles: Sendable {
+package struct LiveNeedles: Sendable {
     /// The limits of one batch, whose last record may exceed the byte limit.
     static let needlesAtOnce = 1024
     static let bytesAtOnce: UInt64 = 1 << 20
@@ -43,7 +43,7 @@ public struct LiveNeedles: Sendable {
     /// Blocks. Damaged ranges are skipped. After the last batch, this throws an error for one that
     /// may hold a current file, so that the caller learns that files are missing. Files that may be
     /// outdated are left out, and reported in the same way.
-    public mutating func next() throws(NeedleError) -> [StoredNeedle] {
+    package mutating func next() throws(NeedleError) -> [StoredNeedle] {
         while let page = try objects?.next() {
             let needles = page.filter { acceptsOutdated || !volume.mayBeOutdated($0.id) }
             if !needles.isEmpty { return needles }

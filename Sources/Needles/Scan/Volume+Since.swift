@@ -47,7 +47,7 @@ extension Volume {
     /// local record is newer. Otherwise its start is found by a binary search or, if that fails, by
     /// a scan from the beginning of the file. Blocks. Throws if the range contains damage that
     /// cannot be attributed to a file.
-    public func missing(
+    package func missing(
         since: UInt64
     ) throws(NeedleError) -> (data: DataSnapshot, range: Range<UInt64>) {
         let (generation, end, latest, isClosed) = state.withLock {

@@ -1,33 +1,33 @@
-public import Model
+package import Model
 import Platform
 
 /// Iterates over the verified writes and deletes in a volume's data file, in file order.
 ///
 /// The volume is only read, and may be in use by a server.
-public struct VolumeContents {
+package struct VolumeContents {
     /// A write or delete; the last change of a key wins.
-    public struct Change: Sendable, Equatable {
+    package struct Change: Sendable, Equatable {
         /// The needle's key.
-        public let key: NeedleKey
+        package let key: NeedleKey
         /// The needle's cookie.
-        public let cookie: UInt32
+        package let cookie: UInt32
         /// The stored CRC-32C of the data; SeaweedFS before 3.09 stored it in a transformed, legacy
         /// form.
-        public let checksum: UInt32
+        package let checksum: UInt32
         /// The record's size field; 0 for a delete, or for an empty file that SeaweedFS wrote.
-        public let size: UInt32
+        package let size: UInt32
         /// Whether the file was deleted.
-        public let isDelete: Bool
+        package let isDelete: Bool
     }
 
     /// The length of the data file when it was opened.
-    public let length: UInt64
+    package let length: UInt64
     /// The number of damaged ranges skipped so far.
-    public private(set) var damages = 0
+    package private(set) var damages = 0
     private var cursor: RecordCursor
 
     /// Returns the volumes that have a data file in `directory`.
-    public static func volumes(in directory: String) throws(NeedleError) -> [VolumeName] {
+    package static func volumes(in directory: String) throws(NeedleError) -> [VolumeName] {
         let files = try disk { () throws(DiskError) in try PosixDisk().list(directory) }
         return files.filter { $0.hasSuffix(".dat") }.compactMap { file in
             VolumeName(baseName: String(file.dropLast(4)))
@@ -37,7 +37,7 @@ public struct VolumeContents {
     /// Opens a volume in `directory`.
     ///
     /// Pass `indexDirectory` if its index is stored separately.
-    public init(
+    package init(
         directory: String, indexDirectory: String? = nil, name: VolumeName
     ) throws(NeedleError) {
         let real = PosixDisk()
@@ -52,10 +52,10 @@ public struct VolumeContents {
     }
 
     /// The current offset in the data file.
-    public var position: UInt64 { cursor.position }
+    package var position: UInt64 { cursor.position }
 
     /// Returns the next change, or `nil` at the end.
-    public mutating func next() throws(NeedleError) -> Change? {
+    package mutating func next() throws(NeedleError) -> Change? {
         while let (change, isDamaged) = try nextIncludingDamaged() {
             if !isDamaged { return change }
         }

@@ -2,15 +2,15 @@ import Model
 import Locks
 
 /// Follows the records appended to a volume, like `tail -f`.
-public struct VolumeTail: Sendable {
+package struct VolumeTail: Sendable {
     /// A batch of records in data file order.
-    public struct Batch: Sendable {
+    package struct Batch: Sendable {
         /// The data file that contains the records.
-        public let data: DataSnapshot
+        package let data: DataSnapshot
         /// The byte ranges of the records, including padding.
-        public let records: [Range<UInt64>]
+        package let records: [Range<UInt64>]
         /// Whether the batch reaches the current end of the volume.
-        public let isLast: Bool
+        package let isLast: Bool
     }
 
     private let volume: Volume
@@ -22,7 +22,7 @@ public struct VolumeTail: Sendable {
     private var place: (revision: UInt16, offset: UInt64)?
 
     /// Starts to follow the records appended after `since`, in Unix nanoseconds.
-    public init(_ volume: Volume, since: UInt64) {
+    package init(_ volume: Volume, since: UInt64) {
         self.volume = volume
         self.since = since
         newest = since
@@ -35,7 +35,7 @@ public struct VolumeTail: Sendable {
     /// record at `since` is not found quickly, or if a compaction has reordered the records.
     ///
     /// - Throws: If damage may hide a change after `since`.
-    public mutating func next() throws(NeedleError) -> Batch {
+    package mutating func next() throws(NeedleError) -> Batch {
         let (generation, end, latest, isClosed) = volume.state.withLock {
             ($0.generation, $0.end, $0.counts.lastAppend, $0.isClosed)
         }

@@ -1,17 +1,17 @@
-public import Model
+package import Model
 import Locks
 
 /// The result of checking a volume.
-public struct ScrubResult: Sendable, Equatable {
+package struct ScrubResult: Sendable, Equatable {
     /// The maximum number of problems that are listed; further ones are only counted.
     static let maximumListedProblems = 100
 
     /// The number of live files that were checked.
-    public var files: UInt64 = 0
+    package var files: UInt64 = 0
     /// Descriptions of the first problems found.
-    public var problems: [String] = []
+    package var problems: [String] = []
     /// The total number of problems.
-    public var problemCount = 0
+    package var problemCount = 0
 
     mutating func add(_ problem: String) {
         problemCount += 1
@@ -27,7 +27,7 @@ extension Volume {
     ///
     /// Recovery treats it as a torn write, although it may have been acknowledged. Writing the file
     /// again clears this property.
-    public var damagedLastFile: (id: FileID, reason: String)? {
+    package var damagedLastFile: (id: FileID, reason: String)? {
         guard let last = state.withLock({ $0.damagedLast }) else { return nil }
         return (
             last.file,
@@ -63,7 +63,7 @@ extension Volume {
     /// Otherwise only the key and size in each record header are checked, without a rate limit.
     ///
     /// Blocks. Reads and writes continue, and files written during the call are skipped.
-    public func scrub(isReading: Bool) throws(NeedleError) -> ScrubResult {
+    package func scrub(isReading: Bool) throws(NeedleError) -> ScrubResult {
         let damagedCount = isReading ? try verifyRecords().count : 0
         let (generation, recent, end, damaged, isClosed) = state.withLock {
             ($0.generation, $0.unindexed, $0.end, $0.damage, $0.isClosed)

@@ -148,18 +148,18 @@ public enum FreeSpaceFloor: Sendable, Equatable, CustomStringConvertible {
 }
 
 /// Space and state of one directory.
-public struct DirectoryStatus: Sendable, Equatable {
+package struct DirectoryStatus: Sendable, Equatable {
     /// The directory.
-    public let path: String
+    package let path: String
     /// The total and used bytes, and the bytes available to an unprivileged user.
-    public let all, used, free: UInt64
+    package let all, used, free: UInt64
     /// The reason why the directory refuses writes and new volumes, if it does.
-    public let problem: String?
+    package let problem: String?
     /// Whether writes fail although the disk has room.
     package var failsWrites = false
 
     /// Creates a status.
-    public init(path: String, all: UInt64, used: UInt64, free: UInt64, problem: String?) {
+    package init(path: String, all: UInt64, used: UInt64, free: UInt64, problem: String?) {
         self.path = path
         self.all = all
         self.used = used
@@ -169,7 +169,7 @@ public struct DirectoryStatus: Sendable, Equatable {
 }
 
 /// The result of looking up a volume in a store.
-public enum VolumeLookup: Sendable {
+package enum VolumeLookup: Sendable {
     /// The volume is open.
     case open(Volume)
     /// The volume is being opened; retry shortly.

@@ -1,12 +1,12 @@
 import Log
-public import Model
+package import Model
 import Platform
 import Locks
 
 /// A volume that is stored in a form that only SeaweedFS can serve.
-public struct UnservedVolume: Sendable, Equatable {
+package struct UnservedVolume: Sendable, Equatable {
     /// The unsupported storage forms.
-    public enum Form: Sendable, Equatable {
+    package enum Form: Sendable, Equatable {
         /// The volume is erasure-coded, with this number of shards on this server.
         case shards(Int)
         /// The data file was moved to a remote tier.
@@ -19,16 +19,16 @@ public struct UnservedVolume: Sendable, Equatable {
     static let maximumListedFailures = 3
 
     /// The volume id.
-    public let id: VolumeID
+    package let id: VolumeID
     /// The volume's collection; empty for the default one.
-    public let collection: String
+    package let collection: String
     /// The directory that contains the volume's files.
-    public let directory: String
+    package let directory: String
     /// How the volume is stored.
-    public let form: Form
+    package let form: Form
 
     /// A message that says why the volume is not served, and how to convert it back.
-    public var reason: String {
+    package var reason: String {
         let what =
             switch form {
             case .shards(let count):
@@ -75,7 +75,7 @@ extension UnservedVolume.Form {
 
 extension VolumeStore {
     /// The volumes that only SeaweedFS can serve, sorted by id.
-    public var unservedVolumes: [UnservedVolume] {
+    package var unservedVolumes: [UnservedVolume] {
         table.state.withLock { $0.unserved.values.sorted { $0.id < $1.id } }
     }
 
@@ -130,7 +130,7 @@ extension VolumeStore {
     }
 
     /// Returns the volume if it is stored in a form that only SeaweedFS can serve.
-    public func unservedVolume(_ id: VolumeID) -> UnservedVolume? {
+    package func unservedVolume(_ id: VolumeID) -> UnservedVolume? {
         table.state.withLock { $0.unserved[id] }
     }
 

@@ -38,7 +38,7 @@ extension VolumeStore {
     private static let bytesPerSpareSlot: UInt64 = 16 << 20
 
     /// The volume limit of each directory, minus its failed and unmounted volumes.
-    public var maxVolumesByDirectory: [Int] {
+    package var maxVolumesByDirectory: [Int] {
         let capacities = capacities()
         let count = capacities.reduce(0) { $0 + $1.totals.taken }
         let most = configuration.refusalOfNewVolume(at: count) == nil ? Int.max : 0
@@ -50,7 +50,7 @@ extension VolumeStore {
     /// If `stallTimeout` is configured, this returns cached measurements, so that a stalled disk
     /// cannot block the caller. Otherwise it measures the disks first, and the measured free space
     /// may stop or resume writes.
-    public var directoryStatuses: [DirectoryStatus] { readings().map(\.status) }
+    package var directoryStatuses: [DirectoryStatus] { readings().map(\.status) }
 
     /// The indexes of the usable directories, grouped by file system.
     package var fileSystems: [[Int]] { space.fileSystems }

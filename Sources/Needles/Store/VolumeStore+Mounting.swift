@@ -1,4 +1,4 @@
-public import Model
+package import Model
 import Platform
 import Locks
 
@@ -6,7 +6,7 @@ extension VolumeStore {
     /// Closes a volume and keeps its files, until it is mounted again or the server restarts.
     ///
     /// Blocks until queued writes are committed. Does nothing for an unknown volume.
-    public func unmount(_ id: VolumeID) throws(NeedleError) {
+    package func unmount(_ id: VolumeID) throws(NeedleError) {
         let volume = try table.state.withLock { state throws(NeedleError) -> Volume? in
             switch state.slots[id] {
             case .open(let volume)?:
@@ -35,7 +35,7 @@ extension VolumeStore {
     ///
     /// Blocks, and scans the whole data file if the index must be rebuilt. Does nothing for an open
     /// volume.
-    public func mount(_ id: VolumeID) throws(NeedleError) {
+    package func mount(_ id: VolumeID) throws(NeedleError) {
         let skipped = workers.map { $0.monitor?.stall }
         let found = try find(id, skipping: skipped.map { $0 != nil })
         let isTaken = try table.state.withLock { state throws(NeedleError) -> Bool in
@@ -78,7 +78,7 @@ extension VolumeStore {
     /// Mounts all newly added and previously failed volumes, and returns a status line for each.
     ///
     /// Blocks like ``mount(_:)``. Skips volumes that were unmounted or are still being received.
-    public func mountNew() throws(NeedleError) -> [String] {
+    package func mountNew() throws(NeedleError) -> [String] {
         var lines: [String] = []
         for (number, directory) in configuration.directories.map(\.path).enumerated()
         where isInService(number) {
@@ -149,7 +149,7 @@ extension Volume {
     /// Changes the replication setting and stores it in the `.vif` file.
     ///
     /// Blocks. Passing `nil` restores the setting in the superblock.
-    public func configure(_ replication: ReplicaPlacement?) throws(NeedleError) {
+    package func configure(_ replication: ReplicaPlacement?) throws(NeedleError) {
         let result = maintenance.withLock { _ in
             Result { () throws(NeedleError) in
                 try unlessMoved { () throws(NeedleError) in

@@ -1,12 +1,12 @@
 import Glibc
 import Log
-public import Model
+package import Model
 import Platform
 import Locks
 
 extension VolumeStore {
     /// The messages about what the store found at startup.
-    public var startReport: [String] { table.state.withLock { $0.report } }
+    package var startReport: [String] { table.state.withLock { $0.report } }
 
     /// Opens the volumes of all directories, two at a time in each.
     ///
@@ -121,7 +121,7 @@ extension VolumeStore {
     }
 
     /// The volumes found at startup that are not open yet.
-    public var openingVolumes: [VolumeID] { table.state.withLock { $0.unopened.sorted() } }
+    package var openingVolumes: [VolumeID] { table.state.withLock { $0.unopened.sorted() } }
 
     /// Opens a volume; `holders` are the directories that have its replica file, if that is known.
     ///

@@ -10,7 +10,7 @@ extension VolumeStore {
     }
 
     /// Returns the volume, or the reason why it is unavailable.
-    public func lookup(_ id: VolumeID) -> VolumeLookup {
+    package func lookup(_ id: VolumeID) -> VolumeLookup {
         if let volume = volume(id) { return .open(volume) }
         return table.state.withLock { state in
             switch state.slots[id] {
@@ -56,7 +56,7 @@ extension VolumeStore {
     /// Durably creates an empty volume in the least loaded directory of `diskType`.
     ///
     /// Blocks. `preallocate` is the number of bytes to reserve on disk for the data file.
-    public func create(
+    package func create(
         _ id: VolumeID, collection: String, replication: ReplicaPlacement, ttl: TimeToLive,
         diskType: String, preallocate: UInt64 = 0
     ) throws(NeedleError) -> Volume {
@@ -200,7 +200,7 @@ extension VolumeStore {
     /// Deletes all volumes of a collection, including failed and unmounted ones; returns their ids.
     ///
     /// Blocks. Continues after a failure, and then throws an error that lists the failures.
-    public func deleteCollection(_ name: String) throws(NeedleError) -> [VolumeID] {
+    package func deleteCollection(_ name: String) throws(NeedleError) -> [VolumeID] {
         let ids = table.state.withLock { state in
             state.slots.all.filter { $0.value.name.collection.isExactly(name) }.keys.sorted()
         }
@@ -224,7 +224,7 @@ extension VolumeStore {
     }
 
     /// The volumes whose files cannot be used, each with the reason.
-    public var failedVolumes: [VolumeID: String] {
+    package var failedVolumes: [VolumeID: String] {
         table.state.withLock { state in
             state.slots.notOpen.compactMapValues {
                 if case .failed(_, _, let reason) = $0 { reason } else { nil }

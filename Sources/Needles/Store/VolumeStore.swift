@@ -1,5 +1,5 @@
 public import Log
-public import Metrics
+package import Metrics
 public import Model
 package import Platform
 import Locks
@@ -107,7 +107,7 @@ public final class VolumeStore: Sendable {
     private let overlay: ReadOnlyOverlay
     let offsets = OffsetWidthDetector()
     /// The rate limit shared by compactions, copies and checks.
-    public let maintenance: MaintenanceBudget
+    package let maintenance: MaintenanceBudget
     let logger: Logger
     let table: Table
     /// See ``SlotTable/served``.
@@ -127,23 +127,23 @@ public final class VolumeStore: Sendable {
     /// The thread that saves the ``Inventory``.
     let recorder: WorkerPool
     /// The server's persistent id, which is the id of its first usable directory.
-    public let serverID: String
+    package let serverID: String
     /// The persistent id of each directory; empty for an unusable one.
-    public let directoryIDs: [String]
+    package let directoryIDs: [String]
     /// The paths of the usable directories, in configuration order; never empty.
-    public let usableDirectories: [String]
+    package let usableDirectories: [String]
 
     /// The distribution of sync latencies.
-    public var syncTimes: Durations { syncs.value }
+    package var syncTimes: Durations { syncs.value }
 
     /// The size of a full volume in bytes; the master's value replaces the configured one.
-    public var volumeSizeLimit: UInt64 {
+    package var volumeSizeLimit: UInt64 {
         get { sizeLimit.load(ordering: .relaxed) }
         set { sizeLimit.store(newValue, ordering: .relaxed) }
     }
 
     /// The ids of directories that accept no new volumes; existing volumes are unaffected.
-    public var closedDirectories: Set<String> {
+    package var closedDirectories: Set<String> {
         get { table.state.withLock { $0.closedDirectories } }
         set { table.state.withLock { $0.closedDirectories = newValue } }
     }
@@ -371,7 +371,7 @@ public final class VolumeStore: Sendable {
     ///
     /// Examples are a volume being created, deleted or made read-only. The handler runs on any
     /// thread.
-    public func onChange(_ body: @escaping @Sendable () -> Void) {
+    package func onChange(_ body: @escaping @Sendable () -> Void) {
         table.changeHandlers.withLock { $0.append(body) }
     }
 

@@ -1,5 +1,5 @@
 import Log
-public import Model
+package import Model
 import Platform
 import Locks
 
@@ -8,7 +8,7 @@ import Locks
 /// The volume id is reserved, but the volume is not visible until `finish` returns. An
 /// existing local replica keeps serving until then. The caller must either finish the copy or call
 /// ``abandon()``. Files left by a crash are removed at the next startup.
-public final class IncomingVolume: Sendable {
+package final class IncomingVolume: Sendable {
     private let store: VolumeStore
     /// The position of the destination directory in the store's configuration.
     package let directory: Int
@@ -64,7 +64,7 @@ public final class IncomingVolume: Sendable {
     /// Raises the expected length of the data file after the source has appended to it.
     ///
     /// Blocks.
-    public func grow(to length: UInt64) throws(NeedleError) {
+    package func grow(to length: UInt64) throws(NeedleError) {
         let before = self.length
         guard length > before else { return }
         try disk { () throws(DiskError) in
@@ -76,7 +76,7 @@ public final class IncomingVolume: Sendable {
     /// Writes a piece of the data file.
     ///
     /// Blocks.
-    public func write(_ bytes: [UInt8], at offset: UInt64) throws(NeedleError) {
+    package func write(_ bytes: [UInt8], at offset: UInt64) throws(NeedleError) {
         try require(bytes, at: offset, within: length)
         try disk { () throws(DiskError) in try unsafe writer.write(bytes.span.bytes, at: offset) }
         receipt.withLock { $0 }?.view.add(bytes, at: offset)
@@ -87,7 +87,7 @@ public final class IncomingVolume: Sendable {
     /// Blocks. The `.idx` is needed because a scan alone would skip a damaged record, and so
     /// resurrect an older version or a deleted file. Throws if the `.idx` grows far larger than the
     /// data file, since a valid index entry is always smaller than its record.
-    public func writeIndex(_ bytes: [UInt8], at offset: UInt64) throws(NeedleError) {
+    package func writeIndex(_ bytes: [UInt8], at offset: UInt64) throws(NeedleError) {
         try require(bytes, at: offset, within: length + IncomingVolume.indexSlack)
         try disk { () throws(DiskError) in try unsafe index.write(bytes.span.bytes, at: offset) }
     }
@@ -225,7 +225,7 @@ public final class IncomingVolume: Sendable {
     ///
     /// Blocks. Does nothing once the volume is mounted, because a cancellation can race with the
     /// end of the copy.
-    public func abandon() {
+    package func abandon() {
         guard !isServed.load(ordering: .acquiring) else { return }
         checked.withLock { $0.check = nil }
         _ = takePrefix(coveredTo: nil)

@@ -1,12 +1,12 @@
 import Bytes
-public import Model
+package import Model
 import Platform
 import Locks
 
 /// A verified record received from a replica on another server.
-public struct ReceivedRecord: Sendable {
+package struct ReceivedRecord: Sendable {
     /// The effect of a record on its file.
-    public enum Change: Sendable {
+    package enum Change: Sendable {
         /// Stores this content.
         case write(NeedleContent)
         /// Deletes the file.
@@ -16,22 +16,22 @@ public struct ReceivedRecord: Sendable {
     }
 
     /// The file's key.
-    public let key: NeedleKey
+    package let key: NeedleKey
     /// The file's cookie.
-    public let cookie: UInt32
+    package let cookie: UInt32
     /// The change to apply to the file.
-    public let change: Change
+    package let change: Change
 
     /// Whether the record has the cookie of the deletes that compactions write, here and in SeaweedFS.
     package var isFromCompaction: Bool { cookie == Record.replayedCookie }
 
     /// Returns a copy of the record with a different key.
-    public func renamed(_ key: NeedleKey) -> ReceivedRecord {
+    package func renamed(_ key: NeedleKey) -> ReceivedRecord {
         ReceivedRecord(key: key, cookie: cookie, change: change)
     }
 
     /// A record that stores an empty file under the same key and cookie.
-    public var emptied: ReceivedRecord {
+    package var emptied: ReceivedRecord {
         let content = NeedleContent(body: .bytes(ByteBuffer()))
         return ReceivedRecord(key: key, cookie: cookie, change: .write(content))
     }
@@ -40,7 +40,7 @@ public struct ReceivedRecord: Sendable {
 /// Assembles and verifies a record that arrives in pieces over the network.
 ///
 /// Large data is spooled to a file, so calls may block on the disk.
-public struct RecordReceiver: Sendable {
+package struct RecordReceiver: Sendable {
     /// The maximum data length that is buffered in memory.
     static let bytesInMemory = 4 << 20
 
@@ -56,7 +56,7 @@ public struct RecordReceiver: Sendable {
     private var rest = ByteBuffer()
 
     /// Starts a record from its 16-byte header and the format `version` of the source volume.
-    public init(
+    package init(
         header: [UInt8], version: UInt32, for volume: Volume
     ) throws(NeedleError) {
         guard header.count == RecordHeader.length, (1...3).contains(version),
@@ -73,7 +73,7 @@ public struct RecordReceiver: Sendable {
     }
 
     /// Consumes the next bytes after the header.
-    public mutating func take(_ bytes: [UInt8]) throws(NeedleError) {
+    package mutating func take(_ bytes: [UInt8]) throws(NeedleError) {
         var piece = ByteBuffer(bytes: bytes)
         if dataLength == nil {
             move(4 - front.readableBytes, from: &piece, to: &front)
@@ -114,7 +114,7 @@ public struct RecordReceiver: Sendable {
     }
 
     /// Verifies and returns the record once all its bytes have arrived.
-    public func finish() throws(NeedleError) -> ReceivedRecord {
+    package func finish() throws(NeedleError) -> ReceivedRecord {
         let hasFields = version > 1 && header.size > 0
         let length = dataLength ?? 0
         let fieldsLength = hasFields ? Int(header.size) - 4 - Int(length) : 0
@@ -172,7 +172,7 @@ extension Volume {
     /// Calls `completion` once, with the first error if any, when all changes are as durable as the
     /// store's sync mode requires. Deleting a missing file is not an error.
     /// ``ReceivedRecord/Change/deleteOrEmpty`` is applied as a delete.
-    public func apply(
+    package func apply(
         _ records: [ReceivedRecord],
         completion: @escaping @Sendable (Result<Void, NeedleError>) -> Void
     ) {

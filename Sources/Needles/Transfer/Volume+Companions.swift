@@ -5,7 +5,7 @@ import Synchronization
 ///
 /// The caller must call ``finish()`` or ``abandon()``. After a crash, the partial file is removed
 /// at the next start.
-public final class IncomingCompanion: Sendable {
+package final class IncomingCompanion: Sendable {
     private let disk: any Disk
     private let directory: String
     private let path: String
@@ -39,7 +39,7 @@ public final class IncomingCompanion: Sendable {
     /// Adds bytes at the end.
     ///
     /// Blocks.
-    public func append(_ bytes: [UInt8]) throws(NeedleError) {
+    package func append(_ bytes: [UInt8]) throws(NeedleError) {
         let start = length.load(ordering: .relaxed)
         try Needles.disk { () throws(DiskError) in
             try unsafe file.write(bytes.span.bytes, at: start)
@@ -50,7 +50,7 @@ public final class IncomingCompanion: Sendable {
     /// Durably renames the file to its final name, and returns its length.
     ///
     /// Blocks. Throws if the length differs from the announced one.
-    public func finish() throws(NeedleError) -> UInt64 {
+    package func finish() throws(NeedleError) -> UInt64 {
         let found = length.load(ordering: .relaxed)
         guard expected == 0 || found == expected else {
             throw .invalid("\(path): expected \(expected) bytes, found \(found); send it again")
@@ -66,7 +66,7 @@ public final class IncomingCompanion: Sendable {
     /// Removes the partial file.
     ///
     /// Blocks.
-    public func abandon() { try? disk.remove(path + VolumePaths.incomingSuffix) }
+    package func abandon() { try? disk.remove(path + VolumePaths.incomingSuffix) }
 }
 
 extension Volume {
@@ -89,7 +89,7 @@ extension Volume {
     /// Starts receiving a companion file with an extension such as `.notes`, replacing any old one.
     ///
     /// Blocks. Refuses the extensions of the volume's own files.
-    public func receiveCompanion(
+    package func receiveCompanion(
         _ ending: String, length: UInt64 = 0
     ) throws(NeedleError) -> IncomingCompanion {
         guard let path = companionPath(ending) else {
@@ -104,7 +104,7 @@ extension Volume {
     /// Opens the companion file with the given extension; returns `nil` if there is none.
     ///
     /// Blocks.
-    public func companion(_ ending: String) throws(NeedleError) -> DataSnapshot? {
+    package func companion(_ ending: String) throws(NeedleError) -> DataSnapshot? {
         guard let path = companionPath(ending), environment.disk.exists(path) else { return nil }
         return try disk { () throws(DiskError) in
             let file = try environment.disk.open(path, .read)

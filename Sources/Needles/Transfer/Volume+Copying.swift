@@ -7,18 +7,18 @@ import Locks
 ///
 /// It covers the records that were readable when it was taken. Later writes and compactions do not
 /// affect it.
-public struct DataSnapshot: Sendable {
+package struct DataSnapshot: Sendable {
     /// The size of a record header in bytes.
-    public static let headerBytes = RecordHeader.length
+    package static let headerBytes = RecordHeader.length
 
     /// How long a pass waits for a busy object store; it is short, because a backup has other volumes to copy.
     private static let passPatience = Duration.seconds(90)
 
     private let file: any DiskFile
     /// The number of times the volume has been compacted.
-    public let revision: UInt16
+    package let revision: UInt16
     /// The snapshot's length in bytes, up to the end of the last record.
-    public let length: UInt64
+    package let length: UInt64
     private var skipsBadSectors = false
 
     /// Wraps an immutable file other than a data file.
@@ -113,7 +113,7 @@ public struct DataSnapshot: Sendable {
     /// Reads exactly `count` bytes, or throws if the file is too short.
     ///
     /// Blocks.
-    public func read(at offset: UInt64, count: Int) throws(NeedleError) -> [UInt8] {
+    package func read(at offset: UInt64, count: Int) throws(NeedleError) -> [UInt8] {
         let bytes: [UInt8]
         do {
             bytes = try file.bytes(at: offset, count: count)
@@ -129,7 +129,7 @@ public struct DataSnapshot: Sendable {
 
 extension Volume {
     /// A snapshot of the current data file.
-    public var snapshot: DataSnapshot {
+    package var snapshot: DataSnapshot {
         state.withLock { DataSnapshot($0.generation.data, length: $0.end) }
     }
 
@@ -144,7 +144,7 @@ extension Volume {
     }
 
     /// When the last record was appended, in Unix nanoseconds; 0 if there are no records.
-    public var lastAppend: UInt64 { state.withLock { $0.counts.lastAppend } }
+    package var lastAppend: UInt64 { state.withLock { $0.counts.lastAppend } }
 
     /// The gaps (damaged ranges) that an index rebuild skipped.
     ///
@@ -159,7 +159,7 @@ extension Volume {
     /// Returns the content of the `.vif` file, or `nil` if there is none.
     ///
     /// Blocks on the disk.
-    public func infoFile() throws(NeedleError) -> [UInt8]? {
+    package func infoFile() throws(NeedleError) -> [UInt8]? {
         guard environment.disk.exists(paths.info) else { return nil }
         return VolumeInfoFile.corrected(
             try disk { () throws(DiskError) in try environment.disk.readFile(paths.info) })
@@ -168,7 +168,7 @@ extension Volume {
     /// Waits until every queued change has been committed or refused.
     ///
     /// Blocks.
-    public func settle() throws(NeedleError) {
+    package func settle() throws(NeedleError) {
         try exclusively { () throws(NeedleError) in }
     }
 }

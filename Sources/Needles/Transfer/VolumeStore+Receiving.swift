@@ -1,4 +1,4 @@
-public import Model
+package import Model
 import Platform
 import Locks
 
@@ -18,7 +18,7 @@ extension VolumeStore {
     /// not served, even after a restart, but can be deleted.
     ///
     /// - Throws: If the volume already exists, unless it is empty or still being received.
-    public func receive(
+    package func receive(
         _ ending: String, of id: VolumeID, collection: String, diskType: String, length: UInt64
     ) throws(NeedleError) -> IncomingCompanion {
         let (directory, name) = try reserveForReceiving(

@@ -3,7 +3,7 @@ import Platform
 import Locks
 
 /// How strictly changes are blocked while a volume moves to another server.
-public enum VolumeHold: UInt8, Sendable, Comparable {
+package enum VolumeHold: UInt8, Sendable, Comparable {
     /// Changes are accepted.
     case none
     /// Callers should delay client changes, but the volume still applies any that arrive.
@@ -12,19 +12,19 @@ public enum VolumeHold: UInt8, Sendable, Comparable {
     case sealed
 
     /// Orders holds from least to most restrictive.
-    public static func < (one: VolumeHold, other: VolumeHold) -> Bool {
+    package static func < (one: VolumeHold, other: VolumeHold) -> Bool {
         one.rawValue < other.rawValue
     }
 }
 
 extension Volume {
     /// The current hold; reading it takes no lock.
-    public var hold: VolumeHold {
+    package var hold: VolumeHold {
         VolumeHold(rawValue: held.load(ordering: .sequentiallyConsistent)) ?? .none
     }
 
     /// Asks callers to delay client changes; a sealed volume stays sealed.
-    public func holdChanges() {
+    package func holdChanges() {
         _ = held.compareExchange(
             expected: VolumeHold.none.rawValue, desired: VolumeHold.waiting.rawValue,
             ordering: .sequentiallyConsistent)
@@ -35,7 +35,7 @@ extension Volume {
     ///
     /// Blocks. A marker file keeps the volume sealed across a restart. Otherwise the server would
     /// accept changes that the move's target never receives.
-    public func seal() throws(NeedleError) {
+    package func seal() throws(NeedleError) {
         try changeHoldFile { () throws(DiskError) in
             // A volume on a read-only file system accepts no changes anyway.
             guard !environment.disk.isReadOnly(at: paths.directory) else { return }
@@ -71,7 +71,7 @@ extension Volume {
     /// Accepts changes again, and removes the marker file.
     ///
     /// Blocks.
-    public func resume() throws(NeedleError) {
+    package func resume() throws(NeedleError) {
         try changeHoldFile { () throws(DiskError) in
             guard environment.disk.exists(paths.held) else { return }
             try environment.disk.remove(paths.held)
@@ -89,7 +89,7 @@ extension Volume {
     /// Syncs all acknowledged changes, regardless of the store's sync mode.
     ///
     /// Blocks.
-    public func makeDurable() throws(NeedleError) {
+    package func makeDurable() throws(NeedleError) {
         try settle()
         try syncIfDirty()
     }
@@ -105,15 +105,15 @@ extension VolumeHold {
 }
 
 /// A batch of consecutive records of a data file.
-public struct AppendedRecords: Sendable {
+package struct AppendedRecords: Sendable {
     /// The data file that contains the records.
-    public let data: DataSnapshot
+    package let data: DataSnapshot
     /// The byte range of each record, including padding, in append order.
-    public let records: [Range<UInt64>]
+    package let records: [Range<UInt64>]
     /// The offset at which the next batch starts.
-    public let end: UInt64
+    package let end: UInt64
     /// Whether the batch reaches the current end of the file.
-    public let isLast: Bool
+    package let isLast: Bool
 }
 
 extension Volume {
@@ -122,7 +122,7 @@ extension Volume {
     ///
     /// Blocks. `revision` is the compaction revision to which `offset` refers. Throws if the volume
     /// has been compacted since, or if a record is damaged.
-    public func records(
+    package func records(
         from offset: UInt64, revision: UInt32
     ) throws(NeedleError) -> AppendedRecords {
         let (generation, end, isClosed) = state.withLock { ($0.generation, $0.end, $0.isClosed) }

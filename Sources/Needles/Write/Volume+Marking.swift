@@ -1,4 +1,4 @@
-public import Model
+package import Model
 import Platform
 import Locks
 
@@ -28,7 +28,7 @@ extension Volume {
     ///
     /// Blocks. Other fields are preserved. Throws if the file cannot be read or written, and
     /// refuses to overwrite a file that is not valid JSON.
-    public func rememberReadOnly(_ isReadOnly: Bool, canDelete: Bool) throws(NeedleError) {
+    package func rememberReadOnly(_ isReadOnly: Bool, canDelete: Bool) throws(NeedleError) {
         // The lock makes this read-modify-write atomic.
         let result = maintenance.withLock { _ in
             Result { () throws(NeedleError) in
@@ -63,7 +63,7 @@ extension Volume {
     /// since `info` was taken.
     ///
     /// Blocks until queued writes are committed. Returns whether the volume was stopped.
-    public func stop(unlessWrittenSince info: VolumeInfo) throws(NeedleError) -> Bool {
+    package func stop(unlessWrittenSince info: VolumeInfo) throws(NeedleError) -> Bool {
         try exclusively { () throws(NeedleError) in
             guard self.info.size == info.size, self.successor == nil else { return false }
             self.state.withLock {

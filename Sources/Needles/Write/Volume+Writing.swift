@@ -37,7 +37,7 @@ extension Volume {
     ///
     /// - Returns: Whether the commit was deferred, so that the caller must call
     ///   ``commitGathered()``.
-    public func gather(
+    package func gather(
         _ key: NeedleKey, cookie: UInt32, _ content: consuming NeedleContent,
         completion: @escaping @Sendable (Result<WriteReceipt, NeedleError>) -> Void
     ) -> Bool {
@@ -51,7 +51,7 @@ extension Volume {
     }
 
     /// Commits the writes queued by ``gather(_:cookie:_:completion:)``, unless a commit is running.
-    public func commitGathered() { committer.commitGathered(for: self) }
+    package func commitGathered() { committer.commitGathered(for: self) }
 
     /// Queues a delete.
     ///
@@ -71,7 +71,7 @@ extension Volume {
     /// Creates a temporary file for a large upload in this volume's directory.
     ///
     /// Blocks.
-    public func makeSpool() throws(NeedleError) -> Spool {
+    package func makeSpool() throws(NeedleError) -> Spool {
         Spool(
             file: try disk { () throws(DiskError) in
                 try environment.disk.openNameless(in: paths.directory)
@@ -109,7 +109,7 @@ extension Volume {
     }
 
     /// Returns the error that currently prevents both writes and deletes, if any.
-    public func refusal() -> NeedleError? {
+    package func refusal() -> NeedleError? {
         if hold == .sealed { return .moving(id) }
         return state.withLock { state in
             if state.isClosed { return .closed(id) }

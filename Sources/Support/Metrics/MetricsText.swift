@@ -8,37 +8,37 @@
 /// ```
 ///
 /// A metric without samples is omitted, so that dashboards can distinguish "unknown" from 0.
-public struct MetricsText: Sendable {
+package struct MetricsText: Sendable {
     /// The samples of one metric.
-    public struct Values {
+    package struct Values {
         fileprivate var text = ""
         fileprivate let name: String
 
         /// Adds an integer sample without labels.
-        public mutating func add(_ value: some BinaryInteger) { add([:], value) }
+        package mutating func add(_ value: some BinaryInteger) { add([:], value) }
 
         /// Adds a floating-point sample without labels.
-        public mutating func add(_ value: Double) { add([:], value) }
+        package mutating func add(_ value: Double) { add([:], value) }
 
         /// Adds a histogram without labels.
-        public mutating func add(_ durations: Durations) { add([:], durations) }
+        package mutating func add(_ durations: Durations) { add([:], durations) }
 
         /// Adds an integer sample.
-        public mutating func add(
+        package mutating func add(
             _ labels: KeyValuePairs<String, String>, _ value: some BinaryInteger
         ) {
             add("", Array(labels), String(value))
         }
 
         /// Adds a floating-point sample.
-        public mutating func add(
+        package mutating func add(
             _ labels: KeyValuePairs<String, String>, _ value: Double
         ) {
             add("", Array(labels), "\(value)")
         }
 
         /// Adds the buckets, the sum and the count of a histogram.
-        public mutating func add(
+        package mutating func add(
             _ labels: KeyValuePairs<String, String>, _ durations: Durations
         ) {
             let labels = Array(labels)
@@ -89,23 +89,23 @@ public struct MetricsText: Sendable {
     }
 
     /// The output so far.
-    public private(set) var text = ""
+    package private(set) var text = ""
 
     /// Creates an empty writer.
-    public init() {}
+    package init() {}
 
     /// Writes a gauge, whose samples `body` adds.
-    public mutating func gauge(_ name: String, _ help: String, _ body: (inout Values) -> Void) {
+    package mutating func gauge(_ name: String, _ help: String, _ body: (inout Values) -> Void) {
         write(name, "gauge", help, body)
     }
 
     /// Writes a counter, whose samples `body` adds.
-    public mutating func counter(_ name: String, _ help: String, _ body: (inout Values) -> Void) {
+    package mutating func counter(_ name: String, _ help: String, _ body: (inout Values) -> Void) {
         write(name, "counter", help, body)
     }
 
     /// Writes a histogram, whose samples `body` adds.
-    public mutating func histogram(
+    package mutating func histogram(
         _ name: String, _ help: String, _ body: (inout Values) -> Void
     ) {
         write(name, "histogram", help, body)

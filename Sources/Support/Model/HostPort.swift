@@ -1,18 +1,18 @@
 /// A network address, split into host and port.
-public struct HostPort: Sendable, Hashable, CustomStringConvertible {
+package struct HostPort: Sendable, Hashable, CustomStringConvertible {
     /// A host name or IP address, without brackets.
-    public var host: String
+    package var host: String
     /// The port, from 1 to 65535.
-    public var port: Int
+    package var port: Int
 
     /// Creates an address without validating it.
-    public init(host: String, port: Int) {
+    package init(host: String, port: Int) {
         self.host = host
         self.port = port
     }
 
     /// Parses `host:port`, where an IPv6 host may be enclosed in brackets, or returns `nil`.
-    public init?(_ text: some StringProtocol) {
+    package init?(_ text: some StringProtocol) {
         guard let colon = text.lastIndex(of: ":"),
             let port = HostPort.port(text[text.index(after: colon)...])
         else { return nil }
@@ -32,22 +32,22 @@ public struct HostPort: Sendable, Hashable, CustomStringConvertible {
     }
 
     /// The address as `host:port`, with an IPv6 host in brackets.
-    public var description: String { host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)" }
+    package var description: String { host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)" }
 
     /// Returns whether `host` is a loopback name or address.
-    public static func isLoopback(_ host: String) -> Bool {
+    package static func isLoopback(_ host: String) -> Bool {
         let bare = host.lowercased()
         return bare == "localhost" || bare == "::1" || bare.hasSuffix(".localhost")
             || bare.hasPrefix("127.") || bare.hasPrefix("::ffff:127.")
     }
 
     /// Returns whether `host` is a wildcard address, such as `0.0.0.0`.
-    public static func isUnspecified(_ host: String) -> Bool {
+    package static func isUnspecified(_ host: String) -> Bool {
         ["", "0.0.0.0", "::", "*", "::ffff:0.0.0.0"].contains(host)
     }
 
     /// Returns whether `address` is unusable from other machines: loopback, wildcard or malformed.
-    public static func isOnlyHere(_ address: String) -> Bool {
+    package static func isOnlyHere(_ address: String) -> Bool {
         guard let parts = HostPort(address) else { return true }
         return isLoopback(parts.host) || isUnspecified(parts.host)
     }

@@ -1,7 +1,7 @@
 /// Human-readable formatting of sizes, durations and counts.
-public enum Quantity {
+package enum Quantity {
     /// Formats a byte count with a decimal unit, as in `1.5 GB`.
-    public static func size(_ bytes: UInt64) -> String {
+    package static func size(_ bytes: UInt64) -> String {
         var value = Double(bytes)
         var unit = "bytes"
         for next in ["kB", "MB", "GB", "TB", "PB"] where value >= 1000 {
@@ -20,7 +20,7 @@ public enum Quantity {
     }
 
     /// Formats a duration in a single unit, as in `90 s` or `3 h`.
-    public static func time(_ seconds: Int64) -> String {
+    package static func time(_ seconds: Int64) -> String {
         switch seconds {
         case ..<120: "\(seconds) s"
         case ..<7200: "\(seconds / 60) min"
@@ -30,7 +30,7 @@ public enum Quantity {
     }
 
     /// Formats a count with its noun, as in `2 volumes`; pass `many` for an irregular plural.
-    public static func count(
+    package static func count(
         _ number: some BinaryInteger, _ one: String, _ many: String? = nil
     ) -> String {
         number == 1 ? "1 \(one)" : "\(number) \(many ?? one + "s")"

@@ -1,11 +1,11 @@
 import Glibc
 
 /// An inter-process lock on a directory, released on deinitialization or when the process ends.
-public final class DirectoryLock: Sendable {
+package final class DirectoryLock: Sendable {
     private let descriptor: CInt
 
     /// Why the lock was not obtained.
-    public enum Failure: Error, Sendable, Equatable {
+    package enum Failure: Error, Sendable, Equatable {
         /// Another process holds the lock; the value is its pid, if known.
         case held(by: Int?)
         /// The lock file could not be made or locked.
@@ -13,7 +13,7 @@ public final class DirectoryLock: Sendable {
     }
 
     /// Creates and exclusively locks the lock file `path`, and writes this process's id into it.
-    public init(path: String) throws(Failure) {
+    package init(path: String) throws(Failure) {
         let descriptor = try DirectoryLock.take(path, O_RDWR | O_CREAT)
         let text = Array("\(getpid())\n".utf8)
         _ = ftruncate(descriptor, 0)

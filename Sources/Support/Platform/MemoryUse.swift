@@ -2,18 +2,18 @@ import CPosix
 import Glibc
 
 /// Memory statistics from `/proc`; unavailable values are 0.
-public struct MemoryUse: Sendable {
+package struct MemoryUse: Sendable {
     /// The machine's total memory in bytes.
-    public let all: UInt64
+    package let all: UInt64
     /// The machine's available memory in bytes.
-    public let available: UInt64
+    package let available: UInt64
     /// The resident set size of this process in bytes.
-    public let own: UInt64
+    package let own: UInt64
     /// The number of threads in this process.
-    public let threads: Int
+    package let threads: Int
 
     /// Reads the current values.
-    public init() {
+    package init() {
         let machine = MemoryUse.text(of: "/proc/meminfo")
         let process = MemoryUse.text(of: "/proc/self/status")
         all = MemoryUse.number("MemTotal", in: machine) << 10

@@ -1,14 +1,14 @@
 import CPosix
 
 /// Detects network and FUSE file systems.
-public enum NetworkFileSystem {
+package enum NetworkFileSystem {
     /// Returns the type name of the path's file system, or `nil` if it is local.
-    public static func name(at path: String) -> String? {
+    package static func name(at path: String) -> String? {
         name(type: unsafe weed_file_system_type(PathText.path(path)))
     }
 
     /// The warning that follows "… is on NFS: " in the log.
-    public static let danger =
+    package static let danger =
         "if the file server fails this process may hang or crash, a full disk may stop writes until "
         + "a restart, and locking may not keep out a second server; use a local disk"
 

@@ -1,13 +1,13 @@
 import Glibc
 
 /// The IP addresses at which other machines may reach this one.
-public enum OwnAddresses {
+package enum OwnAddresses {
     /// An address and its interface.
-    public struct Found: Sendable, Equatable {
+    package struct Found: Sendable, Equatable {
         /// The interface's name.
-        public var interface: String
+        package var interface: String
         /// The address.
-        public var address: String
+        package var address: String
         fileprivate var isIPv6: Bool { address.contains(":") }
     }
 
@@ -15,7 +15,7 @@ public enum OwnAddresses {
     ///
     /// IPv4 precedes IPv6. Within each, the default route's interface comes first, because
     /// container bridges have the same address on many machines.
-    public static var all: [Found] {
+    package static var all: [Found] {
         let way = defaultInterface
         let found = interfaces
         var sorted: [Found] = []
@@ -68,7 +68,7 @@ public enum OwnAddresses {
     }
 
     /// Returns whether `address` is in ``all``.
-    public static func contains(_ address: String) -> Bool {
+    package static func contains(_ address: String) -> Bool {
         interfaces.contains { $0.address == address }
     }
 
@@ -76,7 +76,7 @@ public enum OwnAddresses {
     ///
     /// `host` is replaced if it is loopback, or an IPv4 address that this machine does not have.
     /// The replacement is the first of ``all``, or loopback if there is no network.
-    public static func replacement(for host: String) -> String? {
+    package static func replacement(for host: String) -> String? {
         let isNumber = host.utf8.allSatisfy { $0 == 0x2e || ($0 >= 0x30 && $0 <= 0x39) }
         guard isNumber || host == "localhost" else { return nil }
         let all = all

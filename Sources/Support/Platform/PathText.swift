@@ -2,7 +2,7 @@
 ///
 /// Linux file names need not be UTF-8. Each invalid byte is escaped as a private-use character, and
 /// restored when the name is used.
-public enum PathText {
+package enum PathText {
     /// The first of the 256 private-use code points that stand for escaped bytes.
     private static let first: UInt32 = 0x10_FE00
 
@@ -11,7 +11,7 @@ public enum PathText {
     }
 
     /// Decodes a file name, escaping invalid bytes.
-    public static func text(_ bytes: [UInt8]) -> String {
+    package static func text(_ bytes: [UInt8]) -> String {
         if let text = String(validating: bytes, as: UTF8.self), !isEscaped(text) { return text }
         var text = String.UnicodeScalarView()
         var rest = bytes[...]
@@ -31,7 +31,7 @@ public enum PathText {
     }
 
     /// Returns the original bytes of a file name.
-    public static func bytes(_ text: String) -> [UInt8] {
+    package static func bytes(_ text: String) -> [UInt8] {
         guard isEscaped(text) else { return Array(text.utf8) }
         return text.unicodeScalars.flatMap { scalar in
             byte(scalar).map { [$0] } ?? Array(String(scalar).utf8)
@@ -39,7 +39,7 @@ public enum PathText {
     }
 
     /// Returns the null-terminated bytes of a path, for system calls.
-    public static func path(_ text: String) -> [CChar] {
+    package static func path(_ text: String) -> [CChar] {
         bytes(text).map { CChar(bitPattern: $0) } + [0]
     }
 
@@ -51,7 +51,7 @@ public enum PathText {
     }
 
     /// Returns the name for display, with invalid bytes replaced by U+FFFD.
-    public static func shown(_ text: String) -> String {
+    package static func shown(_ text: String) -> String {
         isEscaped(text) ? String(decoding: bytes(text), as: UTF8.self) : text
     }
 

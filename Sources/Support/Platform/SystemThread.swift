@@ -2,13 +2,13 @@ import CPosix
 import Glibc
 
 /// POSIX threads outside Swift's cooperative pool, for blocking work and event loops.
-public enum SystemThread {
+package enum SystemThread {
     /// A thread that has not been joined yet.
-    public struct Handle: Sendable {
+    package struct Handle: Sendable {
         fileprivate let thread: pthread_t
 
         /// Blocks until the thread exits; call it at most once.
-        public func join() { pthread_join(thread, nil) }
+        package func join() { pthread_join(thread, nil) }
 
         /// Lets the system free the thread's stack when it ends, in place of ``join()``.
         func detach() { pthread_detach(thread) }
@@ -17,7 +17,7 @@ public enum SystemThread {
     /// Starts a thread with signals blocked; `name` is truncated to 15 bytes.
     ///
     /// If the system refuses a thread for ten seconds, the process exits with a message.
-    public static func start(name: String, _ body: @escaping @Sendable () -> Void) -> Handle {
+    package static func start(name: String, _ body: @escaping @Sendable () -> Void) -> Handle {
         while true {
             let (thread, result) = create(name: name, body)
             if result == 0 { return Handle(thread: thread) }
@@ -74,7 +74,7 @@ public enum SystemThread {
     }
 
     /// Starts a detached thread.
-    public static func detach(name: String, _ body: @escaping @Sendable () -> Void) {
+    package static func detach(name: String, _ body: @escaping @Sendable () -> Void) {
         start(name: name, body).detach()
     }
 }
