@@ -89,14 +89,11 @@ public enum NeedleError: Error, Sendable, Equatable, CustomStringConvertible {
 
     /// The `errno` of the system call that caused this error, or `nil` if there is none.
     public var errorNumber: CInt? {
-        // The released cases hold only text, in which a failed call is followed by `errno 5`.
         switch self {
         case .io(let text), .diskFull(let text), .index(_, let text), .readOnly(_, let text),
             .invalid(let text):
-            let words = text.split { " ():".contains($0) }
-            let last = zip(words, words.dropFirst()).reversed().first { $0.0 == "errno" }
-            return last.flatMap { CInt($0.1) }
-        default: return nil
+            ErrorNumberField.value(in: text)
+        default: nil
         }
     }
 

@@ -1,6 +1,7 @@
 import Bytes
 import LMDB
 import Model
+import Platform
 import Locks
 
 /// The index of one volume: an LMDB file with an entry for every key up to the last checkpoint.
@@ -72,12 +73,14 @@ final class NeedleIndex: Sendable {
         }
     }
 
-    private static func failure(_ error: LMDBError, _ volume: VolumeID) -> NeedleError {
-        if case .diskFull = error { return .diskFull(error.description) }
+    static func failure(_ error: LMDBError, _ volume: VolumeID) -> NeedleError {
+        let text =
+            error.description + (error.errorNumber.map { " " + ErrorNumberField.text($0) } ?? "")
+        if case .diskFull = error { return .diskFull(text) }
         // Report a lack of resources as `.io`, because `.index` would make the caller rebuild an
         // intact index.
-        if error.isLackOfResources { return .io("volume \(volume): index: \(error)") }
-        return .index(volume, error.description)
+        if error.isLackOfResources { return .io("volume \(volume): index: \(text)") }
+        return .index(volume, text)
     }
 
     func attempt<R>(_ body: () throws(LMDBError) -> R) throws(NeedleError) -> R {

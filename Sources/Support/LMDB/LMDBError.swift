@@ -92,6 +92,15 @@ public enum LMDBError: Error, Sendable, Equatable, CustomStringConvertible {
         }
     }
 
+    /// The `errno` of the system call that failed, or `nil` if the error has another cause.
+    package var errorNumber: CInt? {
+        switch self {
+        case .io(_, let code): code
+        case .diskFull: ENOSPC
+        default: nil
+        }
+    }
+
     /// Whether the process lacks memory, address space, descriptors, permission or the right library.
     package var isLackOfResources: Bool {
         switch self {

@@ -44,7 +44,7 @@ public struct DiskError: Error, Sendable, Equatable, CustomStringConvertible {
     /// A message such as `pwrite /data/3.dat: No space left on device (errno 28)`.
     public var description: String {
         let text = unsafe String(cString: strerror(code))
-        return "\(call) \(path): \(text) (errno \(code))" + advice
+        return "\(call) \(path): \(text) \(ErrorNumberField.text(code))" + advice
     }
 
     private var advice: String {

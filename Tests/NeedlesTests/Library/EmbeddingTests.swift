@@ -4,6 +4,7 @@ import Model
 import Platform
 import Testing
 
+@testable import LMDB
 @testable import Needles
 
 @Suite final class EmbeddingTests: Sendable {
@@ -219,7 +220,11 @@ import Testing
     @Test func `errors keep errno`() {
         let error = NeedleError(DiskError(call: "open", path: "/a (errno 1)", code: ENOSPC))
         #expect(error.errorNumber == ENOSPC)
-        #expect(NeedleError.index(1, "1.lmdb: mdb_get: errno 5: failed").errorNumber == EIO)
+        for code in [EIO, ENOSPC, EMFILE] {
+            let failure = LMDBError(code: code, call: "mdb_txn_commit", path: "1.lmdb")
+            #expect(NeedleIndex.failure(failure, 1).errorNumber == code)
+        }
+        #expect(NeedleError.readOnly(1, reason: "we look into errno 5").errorNumber == nil)
         #expect(NeedleError.io("the file is short").errorNumber == nil)
         let refusal = #expect(throws: NeedleError.self) {
             try VolumeStore(directory: self.scratch.file("1.dat") + "/store")
