@@ -75,11 +75,10 @@ struct CompactCommand: Previewable {
         let volumes = try selectedVolumes()
         for volume in volumes {
             preview.add(volume: volume.name.id) {
-                let found = try volume.survey()
-                guard isForced || found.garbageRatio > threshold else {
+                if !isForced, try OfflineCompaction.wouldSkip(volume, threshold: threshold) {
                     return "would be skipped: \(lackOfGarbage)"
-                        + (found.damages > 0 ? ", unless its damage has made it read-only" : "")
                 }
+                let found = try volume.survey()
                 return "would keep \(Quantity.count(found.files, "file")), and reclaim "
                     + Quantity.size(found.garbage)
                     + (found.damages > 0 ? ", unless its damage prevents that" : "")

@@ -16,7 +16,7 @@ extension VolumeOnDisk {
     }
 
     /// Reads the volume without changing it, and counts its live files and its damaged regions.
-    func survey() throws -> (files: Int, garbage: UInt64, garbageRatio: Double, damages: Int) {
+    func survey() throws -> (files: Int, garbage: UInt64, damages: Int) {
         var files = 0
         var garbage = UInt64(0)
         var damages = 0
@@ -28,11 +28,7 @@ extension VolumeOnDisk {
             }
             return true
         }
-        let size = try? PosixDisk().open(dataPath, .read).length()
-        var info = VolumeInfo(id: name.id)
-        info.size = size ?? 0
-        info.deletedByteCount = garbage
-        return (files, garbage, info.garbageRatio, damages)
+        return (files, garbage, damages)
     }
 
     fileprivate func checkNoWriter() throws(NeedleError) {

@@ -24,8 +24,7 @@ package enum OfflineCompaction {
     /// Blocks. Crash-safe at every step. The volume's files keep their owner and mode. An expired
     /// file is dropped only if the directory shows that its time has passed, whatever the clock says.
     ///
-    /// With a `threshold`, a volume is skipped unless its garbage ratio is higher, or damage has made it
-    /// read-only until it is compacted.
+    /// With a `threshold`, a volume that does not need a compaction is skipped.
     /// - Parameter bytesPerSecond: The rate limit of the copy, or 0 for none.
     package static func run(
         in directory: OfflineDirectory, indexDirectory: String? = nil, name: VolumeName,
@@ -39,28 +38,18 @@ package enum OfflineCompaction {
         let owners = OwnershipKeeper(
             directories: [directory.path], indexDirectory: indexDirectory, prefix: "\(name).")
         defer { owners.restore() }
-        let committers = WorkerPool(name: "commit", count: 1)
-        let maintainers = WorkerPool(name: "maintain", count: 1)
-        defer {
-            maintainers.shutdown()
-            committers.shutdown()
-        }
         let clock = TrustedClock()
-        let environment = VolumeEnvironment(
-            disk: PosixDisk(), sync: .always, committers: committers, maintainers: maintainers,
-            logger: logger, compactionBytesPerSecond: bytesPerSecond, onChange: {},
-            now: { WallClock.nanoseconds }, clock: clock)
+        let environment = makeEnvironment(
+            on: PosixDisk(), clock: clock, bytesPerSecond: bytesPerSecond, logger: logger)
+        defer { stopThreads(of: environment) }
         let (volume, found) = try Volume.open(
             paths: paths, environment: environment, diskID: 0, diskType: "")
         defer { volume.close() }
         // Restore ownership now: opening may have built an index, and the copy may be interrupted.
         owners.restore()
-        // Expired files count as garbage by this machine's clock here, so that the note below can name them.
-        let isNeeded =
-            volume.state.withLock { $0.isDamaged }
-            || (threshold == 0 && volume.mayHaveExpiredFiles())
+        let isSkipped = threshold.map { !needsCompaction(volume, threshold: $0) } ?? false
         let before = volume.info
-        if let threshold, before.garbageRatio <= threshold, !isNeeded {
+        if isSkipped {
             return Report(
                 bytesBefore: before.size, bytesAfter: before.size, needlesBefore: before.fileCount,
                 needlesAfter: before.fileCount, revision: before.compactRevision,
@@ -80,6 +69,51 @@ package enum OfflineCompaction {
             bytesBefore: before.size, bytesAfter: after.size, needlesBefore: before.fileCount,
             needlesAfter: after.fileCount, revision: after.compactRevision,
             notes: found.notes + found.damages + (kept > 0 ? [doubt] : []))
+    }
+
+    /// Returns whether a run with this threshold would skip a volume, without changing its directory.
+    package static func wouldSkip(_ stored: VolumeOnDisk, threshold: Double) throws(NeedleError)
+        -> Bool
+    {
+        let scratch = try ScratchDirectory()
+        defer { withExtendedLifetime(scratch) {} }
+        let source = VolumePaths(
+            directory: stored.directory, indexDirectory: stored.indexDirectory ?? stored.directory,
+            name: stored.name)
+        let paths = try ReadOnlyVolume.copyIndex(of: source, to: scratch)
+        let environment = makeEnvironment(
+            on: ReadOnlyDisk(base: PosixDisk()), clock: TrustedClock(), bytesPerSecond: 0,
+            logger: .silent)
+        defer { stopThreads(of: environment) }
+        let (volume, _) = try Volume.open(
+            paths: paths, environment: environment, diskID: 0, diskType: "",
+            indexes: paths.indexGenerations())
+        defer { volume.release() }
+        return !needsCompaction(volume, threshold: threshold)
+    }
+
+    /// Returns whether a volume has more garbage than `threshold`, or is read-only until it is compacted.
+    ///
+    /// Expired files count by this machine's clock, so that a run can name those that it has to keep.
+    private static func needsCompaction(_ volume: Volume, threshold: Double) -> Bool {
+        volume.state.withLock { $0.isDamaged }
+            || (threshold == 0 && volume.mayHaveExpiredFiles())
+            || volume.info.garbageRatio > threshold
+    }
+
+    private static func makeEnvironment(
+        on disk: any Disk, clock: TrustedClock, bytesPerSecond: Int, logger: Logger
+    ) -> VolumeEnvironment {
+        VolumeEnvironment(
+            disk: disk, sync: .always, committers: WorkerPool(name: "commit", count: 1),
+            maintainers: WorkerPool(name: "maintain", count: 1), logger: logger,
+            compactionBytesPerSecond: bytesPerSecond, onChange: {}, now: { WallClock.nanoseconds },
+            clock: clock)
+    }
+
+    private static func stopThreads(of environment: VolumeEnvironment) {
+        environment.maintainers.shutdown()
+        environment.committers.shutdown()
     }
 
     static func checkOwner(_ paths: VolumePaths) throws(NeedleError) {

@@ -46,14 +46,8 @@ package struct ReadOnlyVolume {
         // behind. The index stays readable because it is already open.
         let scratch = try ScratchDirectory()
         defer { withExtendedLifetime(scratch) {} }
-        let paths = VolumePaths(directory: directory, indexDirectory: scratch.path, name: name)
-        try disk { () throws(DiskError) in
-            for number in source.indexGenerations() {
-                try ReadOnlyVolume.copy(source.index(number), to: paths.index(number))
-            }
-            try ReadOnlyVolume.copy(source.foundLegacyIndex(PosixDisk()), to: paths.legacyIndex)
-        }
-        try self.init(paths, on: ReadOnlyDisk(base: PosixDisk()))
+        try self.init(
+            ReadOnlyVolume.copyIndex(of: source, to: scratch), on: ReadOnlyDisk(base: PosixDisk()))
     }
 
     /// Opens a volume from an open data file and an open `.idx` file (`rows`), if it has one.
@@ -82,6 +76,21 @@ package struct ReadOnlyVolume {
         self.state = state
         hasDoubtfulKeys = state.counts.doubtfulEnd > 0
         id = paths.name.id
+    }
+
+    /// Copies a volume's index files, and returns the paths of the volume with that copy.
+    static func copyIndex(of source: VolumePaths, to scratch: ScratchDirectory) throws(NeedleError)
+        -> VolumePaths
+    {
+        let paths = VolumePaths(
+            directory: source.directory, indexDirectory: scratch.path, name: source.name)
+        try disk { () throws(DiskError) in
+            for number in source.indexGenerations() {
+                try copy(source.index(number), to: paths.index(number))
+            }
+            try copy(source.foundLegacyIndex(PosixDisk()), to: paths.legacyIndex)
+        }
+        return paths
     }
 
     /// Copies a file that a server may change or remove meanwhile.

@@ -241,4 +241,32 @@ import Testing
         }
         withExtendedLifetime(lock) {}
     }
+
+    /// Runs an offline compaction, and returns whether it was skipped, which its preview must know.
+    private func isSkipped(_ bench: Bench) throws -> Bool {
+        let path = bench.scratch.path
+        func files() throws -> [[UInt8]] {
+            try bench.scratch.names.sorted().map(bench.scratch.bytes)
+        }
+        let before = try files()
+        let stored = VolumeOnDisk(directory: path, indexDirectory: nil, name: bench.name)
+        let wouldSkip = try OfflineCompaction.wouldSkip(stored, threshold: 0)
+        #expect(try files() == before)
+        let report = try OfflineCompaction.run(
+            in: OfflineDirectory(path), name: bench.name, trustsClock: true, threshold: 0,
+            logger: quiet)
+        #expect(report.isSkipped == wouldSkip)
+        return report.isSkipped
+    }
+
+    @Test(arguments: [true, false])
+    func `a preview knows that expired files need a compaction`(hasIndex: Bool) throws {
+        let bench = Bench(clock: { WallClock.nanoseconds - 3_600_000_000_000 })
+        let volume = try bench.create()
+        try volume.put(1, pattern(1, 100))
+        try volume.put(2, pattern(2, 100)) { $0.ttl = TimeToLive(minutes: 1) }
+        volume.close()
+        if !hasIndex { bench.removeIndexes() }
+        #expect(try [isSkipped(bench), isSkipped(bench)] == [false, true])
+    }
 }

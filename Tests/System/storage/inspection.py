@@ -166,8 +166,7 @@ class Inspection(unittest.TestCase):
                          [False, True, False, True])
         # A volume that has lost its end is read-only until it is compacted, which is needed once.
         os.truncate(data, data.stat().st_size - 15_000)
-        words = "compact", *self.flags, f"-volumeId={fid.split(',')[0]}", "-garbageThreshold=0.5", "-o", "json"
-        self.assertEqual([json.loads(self.weed(*words))["isSkipped"] for _ in range(2)], [False, True])
+        self.assertEqual([compact("-garbageThreshold=0.5") for _ in range(2)], [True, False])
 
     def test_the_raft_log_is_read_while_the_master_runs(self):
         def entries(*flags):
