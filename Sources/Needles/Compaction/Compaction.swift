@@ -165,7 +165,7 @@ struct CompactionCopier {
         // A read accepts a record whose append time was zeroed. A scan takes it for damage, and
         // resumes only at an intact record, so it would miss the envelopes that follow.
         if target.version == 3, time == 0, let unused = unusedKey() {
-            try appendTerminator(now: now, from: unused)
+            try appendTerminator(at: now * 1_000_000_000, from: unused)
         }
     }
 
@@ -235,13 +235,9 @@ struct CompactionCopier {
     /// Ends a rebase with a record that has no effect.
     ///
     /// Replicas on one base share their records, and an index or a backup tells data files apart
-    /// by the last append time. The record is no garbage, since every rebase writes it again.
+    /// by the last append time.
     mutating func terminate(at time: UInt64) throws(NeedleError) {
-        try flush()
-        let garbage = builder.counts.deletedBytes
-        end = try builder.appendTerminator(at: end, time: time, from: builder.counts.maxKey)
-        flushedEnd = end
-        builder.counts.deletedBytes = garbage
+        try appendTerminator(at: time, from: builder.counts.maxKey)
     }
 
     /// Ends the compaction of a volume that keeps history, which begins anew after its last change.
@@ -290,12 +286,18 @@ struct CompactionCopier {
     /// does not truncate the damaged record as a torn write.
     mutating func finishLive(now: UInt64) throws(NeedleError) {
         try flush()
-        if endsDamaged { try appendTerminator(now: now, from: 1) }
+        if endsDamaged { try appendTerminator(at: now * 1_000_000_000, from: 1) }
     }
 
-    private mutating func appendTerminator(now: UInt64, from key: NeedleKey) throws(NeedleError) {
+    /// Appends a tombstone for an unused key, dated `time` in Unix nanoseconds.
+    ///
+    /// The record is no garbage, since the next compaction would write it again.
+    private mutating func appendTerminator(at time: UInt64, from key: NeedleKey) throws(NeedleError)
+    {
         try flush()
-        end = try builder.appendTerminator(at: end, time: now * 1_000_000_000, from: key)
+        let garbage = builder.counts.deletedBytes
+        end = try builder.appendTerminator(at: end, time: time, from: key)
+        builder.counts.deletedBytes = garbage
         flushedEnd = end
         endsDamaged = false
     }

@@ -259,6 +259,21 @@ import Testing
         return report.isSkipped
     }
 
+    @Test func `a damaged last record does not ask for one compaction after another`() throws {
+        let bench = Bench()
+        let volume = try bench.create()
+        for key in NeedleKey(1)...3 { try volume.put(key, pattern(key, 100)) }
+        try volume.drop(1)
+        let offset = try #require(try volume.locate(3)?.1.offset)
+        volume.close()
+        try bench.scratch.edit(bench.dataFile) { $0[Int(offset) + 50] ^= 1 }
+        #expect(try [isSkipped(bench), isSkipped(bench)] == [false, true])
+        let (again, _) = try bench.open()
+        defer { again.close() }
+        #expect(try again.get(2) == pattern(2, 100))
+        #expect(throws: NeedleError.self) { try again.get(3) }
+    }
+
     @Test(arguments: [true, false])
     func `a preview knows that expired files need a compaction`(hasIndex: Bool) throws {
         let bench = Bench(clock: { WallClock.nanoseconds - 3_600_000_000_000 })
