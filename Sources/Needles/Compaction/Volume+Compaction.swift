@@ -29,8 +29,8 @@ extension Volume {
         state.withLock { $0.isCompacting } && compactor.prepared.withLock { $0 == nil }
     }
 
-    /// Runs a step of a compaction, for which closing waits; throws if closing has begun.
-    private func delayingClose<Value>(_ step: () throws(NeedleError) -> Value) throws(NeedleError)
+    /// Runs a step of a compaction or a rebase, for which closing waits; throws if closing has begun.
+    func delayingClose<Value>(_ step: () throws(NeedleError) -> Value) throws(NeedleError)
         -> Value
     {
         runningCompactions.add(1, ordering: .sequentiallyConsistent)

@@ -59,7 +59,9 @@ package final class PreparedRebase: Sendable {
         guard let progress = progress.withLock({ $0.take() }) else {
             throw .invalid("volume \(volume.id) has no compaction to commit")
         }
-        _ = try volume.compactor.commit(progress, for: volume)
+        _ = try volume.delayingClose { () throws(NeedleError) in
+            try volume.compactor.commit(progress, for: volume)
+        }
         return progress.copier.lostFiles
     }
 
@@ -108,7 +110,9 @@ extension Volume {
         if let refusal = request.refusal(for: self) { throw .invalid(refusal) }
         try request.checkCancellation(of: self)
         discardCompaction()
-        return PreparedRebase(volume: self, progress: try compactor.prepare(request, for: self))
+        return try delayingClose { () throws(NeedleError) in
+            PreparedRebase(volume: self, progress: try compactor.prepare(request, for: self))
+        }
     }
 
     /// Returns the header and table of a thin replica, for a replica that takes the same base.

@@ -68,6 +68,31 @@ import Testing
         return try VolumeStore(configuration, logger: quiet)
     }
 
+    @Test func closingWaitsUntilARebaseHasRemovedItsFiles() throws {
+        try encode()
+        let closer = Mutex(SystemThread.Handle?.none)
+        let wasCopyLeft = Mutex(Bool?.none)
+        var request = RebaseRequest(to: nil)
+        request.isCancelled = { [volume] in
+            let copy = volume.paths.compaction
+            guard PosixDisk().exists(copy), closer.withLock({ $0 == nil }) else { return false }
+            let thread = SystemThread.start(name: "close") {
+                volume.close()
+                wasCopyLeft.withLock { $0 = PosixDisk().exists(copy) }
+            }
+            closer.withLock { $0 = thread }
+            while !volume.committer.isClosed { usleep(1000) }
+            // A close that does not wait has the time to return.
+            for _ in 0..<200 where wasCopyLeft.withLock({ $0 == nil }) { usleep(1000) }
+            return false
+        }
+        #expect(failure { try volume.prepareRebase(request) } == .closed(7))
+        try #require(closer.withLock { $0 }).join()
+        #expect(wasCopyLeft.withLock { $0 } == false)
+        volume = try bench.open().volume
+        #expect(try volume.get(5) == pattern(5, 300))
+    }
+
     @Test func changesDuringAnEncodeSurviveEveryLaterStep() throws {
         try volume.put(6, [])
         try volume.put(7, [UInt8](repeating: 7, count: 5 << 20))
