@@ -159,7 +159,7 @@ final class UnconvertedShardFiles: Sendable {
             if key != 0, try row(of: key)?.isDelete == true { reply.isDeleted = true }
             guard !reply.isDeleted, offset < file.size else { break }
             let count = min(length, UnconvertedRequest.lengthLimit)
-            reply.bytes = try access(file) { try $0.open().bytes(at: offset, upTo: count) }
+            reply.bytes = try access(file) { try $0.open().bytes(at: offset, count: count) }
         case .delete(let key, _):
             if hasIndex, try row(of: key) == nil {
                 throw StepError(.notFound, "volume \(name.id): needle not found")

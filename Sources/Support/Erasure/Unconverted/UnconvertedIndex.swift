@@ -17,7 +17,7 @@ package struct UnconvertedIndex: Sendable {
     /// Finds the width of the rows, which no file records.
     package init(_ file: any DiskFile) throws(DiskError) {
         let length = try file.length()
-        let sample = try file.bytes(at: 0, upTo: UnconvertedIndex.sampleRows * 17)
+        let sample = try file.bytes(at: 0, count: UnconvertedIndex.sampleRows * 17)
         func faults(_ width: Int) -> (Int, UInt64) {
             let rows = UnconvertedIndex.rows(in: sample, rowBytes: width)
             return (zip(rows, rows.dropFirst()).count { $0.key >= $1.key }, length % UInt64(width))
@@ -39,7 +39,7 @@ package struct UnconvertedIndex: Sendable {
     ) throws(DiskError) -> [UInt8] {
         guard first < rowCount else { return [] }
         let length = Int(min(UInt64(count), rowCount - first)) * rowBytes
-        let bytes = try file.bytes(at: first * UInt64(rowBytes), upTo: length)
+        let bytes = try file.bytes(at: first * UInt64(rowBytes), count: length)
         guard bytes.count == length else {
             throw DiskError(call: "read", path: file.path, code: DiskError.deviceFailed)
         }
@@ -76,18 +76,5 @@ package struct UnconvertedIndex: Sendable {
             if row.key < key { low = middle + 1 } else { high = middle }
         }
         return nil
-    }
-}
-
-extension DiskFile {
-    /// Reads `count` bytes, or fewer at the end of the file.
-    package func bytes(at offset: UInt64, upTo count: Int) throws(DiskError) -> [UInt8] {
-        var bytes = [UInt8](repeating: 0, count: count)
-        var done = 0
-        try unsafe bytes.withUnsafeMutableBufferPointer { (buffer) throws(DiskError) in
-            done = try unsafe read(into: UnsafeMutableRawBufferPointer(buffer), at: offset)
-        }
-        bytes.removeLast(count - done)
-        return bytes
     }
 }
