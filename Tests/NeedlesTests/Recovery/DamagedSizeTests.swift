@@ -55,6 +55,7 @@ import Testing
         let expected = try read(original)
         let own = try original.get(header.id, cookie: header.cookie)
         original.close()
+        try #require(expected.contains { $0 != nil })
         for later in all[(number + 1)...] {
             let exact = later.range.lowerBound - range.lowerBound + Int(later.header.size)
             for (place, shift) in places.flatMap({ place in shifts.map { (place, $0) } }) {
@@ -68,12 +69,20 @@ import Testing
                 #expect((try? read(volume)) == expected, comment)
                 #expect(try volume.get(99) == nil, comment)
                 // A damaged key makes the record another file's.
-                guard (place ?? 12) >= 12,
-                    case .success(let found) = Result(catching: {
-                        try volume.get(header.id, cookie: header.cookie)
-                    })
-                else { continue }
-                #expect(found == own || volume.lostBytes > 0, comment)
+                if (place ?? 12) >= 12 {
+                    do {
+                        let found = try volume.get(header.id, cookie: header.cookie)
+                        #expect(found == own || (found == nil && volume.lostBytes > 0), comment)
+                    } catch NeedleError.damaged {}
+                }
+                // The records that the size has covered must also outlast a compaction and a second rebuild.
+                guard place == places[0], shift == 0 else { continue }
+                try volume.compactAndCommit()
+                #expect((try? read(volume)) == expected, comment)
+                volume.close()
+                let compacted = try rebuild(try bench.scratch.bytes(bench.dataFile))
+                defer { compacted.close() }
+                #expect((try? read(compacted)) == expected, comment)
             }
         }
     }
