@@ -1,5 +1,7 @@
-/// The time against which expiry is judged before data is destroyed, as ``ClockTrust`` has
-/// determined it.
+/// A cautious reading of the time, which decides whether expired data may be destroyed.
+///
+/// The wall clock can be wrong in both directions. ``ClockTrust`` therefore provides a time that has
+/// certainly been reached, and the corrections by which stored times may be too early.
 package struct TrustedTime: Sendable, Equatable {
     /// A forward correction of the clock.
     ///
@@ -8,6 +10,7 @@ package struct TrustedTime: Sendable, Equatable {
     package struct Correction: Sendable, Equatable {
         /// The Unix second that the clock showed after the correction.
         package var end: UInt64
+        /// The number of seconds by which the clock was set forward.
         package var seconds: UInt64
 
         package init(end: UInt64, seconds: UInt64) {
@@ -28,17 +31,26 @@ package struct TrustedTime: Sendable, Equatable {
 
     /// Returns the latest real time of an event that the clock has dated to the second `stored`.
     package func latest(_ stored: UInt64) -> UInt64 {
-        corrections.reduce(stored) { $0 < $1.end ? min($0 + $1.seconds, $1.end) : $0 }
+        var latest = stored
+        for correction in corrections where latest < correction.end {
+            // The clock was slow then, but the event cannot be later than the correction.
+            latest = min(latest + correction.seconds, correction.end)
+        }
+        return latest
     }
 
-    /// Returns whether a lifetime that was to end with `lastSecond` is certainly over.
+    /// Returns whether data has certainly expired.
     ///
-    /// If its length `lifetime` is unknown, every correction is assumed to have come after its
-    /// start.
+    /// - Parameters:
+    ///   - lastSecond: The last second of the data's life, by the clock that dated the data.
+    ///   - lifetime: The length of that life in seconds, or `nil` if it is unknown.
     package func isOver(lastSecond: UInt64, lifetime: UInt64?) -> Bool {
         guard let lifetime else {
-            return seconds > corrections.reduce(lastSecond) { $0 + $1.seconds }
+            // The start is unknown, so every correction may have come after it.
+            let allCorrections = corrections.reduce(0) { $0 + $1.seconds }
+            return seconds > lastSecond + allCorrections
         }
-        return seconds > latest(lastSecond - min(lifetime, lastSecond)) + lifetime
+        let storedStart = lastSecond - min(lifetime, lastSecond)
+        return seconds > latest(storedStart) + lifetime
     }
 }
