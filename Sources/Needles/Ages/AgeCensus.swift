@@ -3,7 +3,7 @@ import Model
 import Platform
 import Locks
 
-/// Rebuilds the ``FileAges`` of a volume whose index comes from SeaweedFS or an earlier release.
+/// Rebuilds the ``FileAges`` of a volume whose index has none, such as one made from an `.idx`.
 ///
 /// Such an index does not say when its files expire. The census therefore reads the metadata of
 /// every live file once, in key order and one page of keys at a time, while the volume keeps

@@ -67,7 +67,7 @@ struct FileAges: Equatable {
         return buffer
     }
 
-    /// Returns `nil` if the bytes are damaged, or an earlier release has written a newer checkpoint.
+    /// Returns `nil` if the bytes are damaged, or were stored with another checkpoint.
     init?(_ bytes: ByteBuffer, for checkpoint: ByteBuffer) {
         guard var body = Checkpoint.body(ofRow: bytes, for: checkpoint),
             let (first, size, key, flags) = body.readMultipleIntegers(

@@ -44,7 +44,7 @@ extension Volume {
         }
     }
 
-    /// Computes the sections again if they are not valid, as after an earlier release has run.
+    /// Computes the sections again if they are missing, or belong to another checkpoint.
     ///
     /// Blocks, and holds off checkpoints while it reads the whole index. A failure is only logged,
     /// because replicas can be compared without sections.

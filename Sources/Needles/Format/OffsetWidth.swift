@@ -35,8 +35,8 @@ final class OffsetWidthDetector: Sendable {
 
     /// Records the width found in a volume's files.
     ///
-    /// If volumes disagree, a width of four wins. A width of five is weaker evidence, because weed
-    /// release 0.1 wrote five to every volume's settings file (`.vif`).
+    /// If volumes disagree, a width of four wins. A width of five is weaker evidence, because the
+    /// single-line form of the settings file (`.vif`) can say five whatever the build.
     func find(_ width: OffsetWidth?) {
         guard let width else { return }
         state.withLock { if $0.found != .four { $0.found = width } }

@@ -23,7 +23,7 @@ package struct ReplicaFile: Sendable, Equatable {
     package var wasActive: Bool
     /// Whether the replica has ever shared an epoch with other members.
     ///
-    /// Earlier releases drop this flag, so it also shows that ``Volume/syncReplicaFile()`` was used.
+    /// Only a writer that uses ``Volume/syncReplicaFile()`` keeps this flag, so it also shows that.
     package var hasUsedEpochs = false
     /// `host:port` of other members; those that do not fit into the file are left out.
     package var peers: [String] = []
@@ -68,7 +68,7 @@ package struct ReplicaFile: Sendable, Equatable {
     }
 
     func bytes(lastAppend: UInt64) -> [UInt8] {
-        // The goal comes last, behind a zero that ends the list of peers for release 0.3.
+        // The goal comes last, behind a zero that ends the list of peers.
         let room = ReplicaFile.length - 4 - (goal == 0 ? 0 : 3)
         let flags: UInt8 = (wasActive ? 1 : 0) | (goal == 0 ? 0 : 2) | (hasUsedEpochs ? 4 : 0)
         var body = ByteBuffer(capacity: room)

@@ -73,8 +73,8 @@ struct VolumeInfoFile: Decodable, Equatable {
     /// Repairs the `.vif` so that a SeaweedFS server can load the volume.
     ///
     /// SeaweedFS is built with index offsets of four or five bytes, and exits if `bytesOffset`
-    /// names the other width. Release 0.1 always wrote 5, so this removes the field where it may be
-    /// wrong. `width` is the width that the SeaweedFS server uses, or `nil` if unknown.
+    /// names the other width. A stored 5 can be a mere default, so this removes the field where it
+    /// may be wrong. `width` is the width that the SeaweedFS server uses, or `nil` if unknown.
     ///
     /// Creates the file if it is missing, because SeaweedFS might otherwise not load the volume.
     /// Blocks.
@@ -124,7 +124,7 @@ struct VolumeInfoFile: Decodable, Equatable {
     /// Any other value would make SeaweedFS exit.
     static let initial = text(bytesOffset: "")
 
-    /// The content that release 0.1 wrote, with a width of five regardless of the SeaweedFS build.
+    /// A stored form that has a width of five regardless of the SeaweedFS build.
     ///
     /// It is recognizable because SeaweedFS never writes the file on a single line.
     private static let misleading = text(bytesOffset: #""bytesOffset":5,"#)
@@ -137,7 +137,7 @@ struct VolumeInfoFile: Decodable, Equatable {
             """.utf8)
     }
 
-    /// Returns `bytes`, without `bytesOffset` if they are exactly what release 0.1 wrote.
+    /// Returns `bytes`, without `bytesOffset` if they are exactly the ``misleading`` form.
     static func corrected(_ bytes: [UInt8]) -> [UInt8] { bytes == misleading ? initial : bytes }
 }
 

@@ -6,7 +6,7 @@ import Platform
 
 /// The block checksums of one record, as the index's `meta` table keeps them.
 ///
-/// An earlier release may replace the record and leave the row. So a row names its record, by what
+/// A stored index can have the row of a record that was replaced. So a row names its record, by what
 /// a compaction leaves unchanged. A row that is missing, stale or damaged only costs one whole read.
 struct BlockRow: Sendable, Equatable {
     /// Files up to this size are read whole, and need no row.

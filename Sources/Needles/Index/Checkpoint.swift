@@ -19,7 +19,7 @@ struct Checkpoint: Equatable {
     var fingerprint: UInt32 = 0
     /// Counts at the watermark.
     var counts = Counts()
-    /// The index stores this in a row of its own, which earlier releases ignore.
+    /// The index stores this in a row of its own, which may be missing.
     var deleteLog = DeleteLog()
     /// Whether the volume is read-only because of damage in the data file.
     var isDamaged = false
@@ -131,7 +131,7 @@ struct Counts: Equatable {
     ///
     /// A gap does not count if an older index showed which records it held.
     var gapEnd: UInt64 = 0
-    /// The index stores these in a row of their own, which earlier releases ignore.
+    /// The index stores these in a row of their own, which may be missing.
     var ages = FileAges()
 
     /// The offset below which a record may have been superseded by one lost in a gap.

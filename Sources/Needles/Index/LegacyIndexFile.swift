@@ -55,7 +55,7 @@ extension Volume {
 }
 
 extension Volume {
-    /// Returns whether the volume has an empty file in release 0.1's form: a record of size 0.
+    /// Returns whether the volume has an empty file that is stored as a record of size 0.
     ///
     /// Without an `.idx`, SeaweedFS mistakes a record of size 0 for a delete. Blocks, and returns
     /// `true` if `deadline` passes first.

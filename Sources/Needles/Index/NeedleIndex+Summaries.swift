@@ -9,7 +9,7 @@ import Locks
 /// All three are kept in the existing `meta` table (`docs/internals/format.md`, index), because a
 /// new table cannot be added on a full or read-only disk.
 ///
-/// An earlier release may change the index without updating these values. To detect stale values,
+/// A stored index can have entries that were changed without these values. To detect stale values,
 /// each summary has a checksum that covers its index entry, and the digest has one that covers the
 /// checkpoint.
 extension NeedleIndex {
@@ -203,7 +203,7 @@ extension NeedleIndex {
         {
             records[key] = offset
         }
-        // Release 0.3 does not mark a truncated list, so a full one counts as such.
+        // A stored list can be truncated without having the mark, so a full one counts as truncated.
         return DamageList.Saved(
             offsets: records,
             isTruncated: value.readableBytes > 0 || records.count == Volume.listedDamagedFiles)

@@ -13,7 +13,7 @@ import Locks
 extension NeedleIndex {
     /// The key in the `meta` table of the entry sum: the sum of the hashes of all index entries.
     ///
-    /// Earlier releases write checkpoints without updating it. It is therefore stored with the
+    /// A stored checkpoint can be newer than the sum. The sum is therefore stored with the
     /// checkpoint's checksum, and ignored if that checksum no longer matches.
     private static let entrySumKey: UInt64 = 1
 
@@ -95,8 +95,7 @@ extension NeedleIndex {
             throw .index(
                 volume, "its entries do not match its checkpoint; was it copied while in use?")
         }
-        // An index that an earlier release wrote has no valid entry sum. Add one if the index is
-        // writable.
+        // This index has no valid entry sum, so it gets one if it is writable.
         try? environment.write { transaction throws(LMDBError) in
             try store(digest: sum, transaction)
         }

@@ -6,7 +6,7 @@ import Model
 /// Replicas compare sections first, so that they read only the parts of their indexes that differ.
 /// Whether a key ends a section depends on the key alone, so replicas have the same sections.
 ///
-/// The rows cover the entries that have a stored summary. An earlier release does not update them,
+/// The rows cover the entries that have a stored summary. They can be older than the index,
 /// so they count only while they name the stored checkpoint, and add up to the volume's digest.
 struct SectionRows {
     static let letter = UInt8(ascii: "d")

@@ -17,7 +17,7 @@ enum MoveFiles {
         }
     }
 
-    /// Earlier releases remove the copy at startup too, because of the last part of its name.
+    /// The name ends like that of an incoming file, so a start removes a leftover copy.
     fileprivate static let copySuffix = ".move" + VolumePaths.incomingSuffix
     fileprivate static let asideExtension = ".moved-"
 

@@ -92,7 +92,7 @@ extension Volume.State {
 
     /// Counts as garbage the records that a base holds as damaged although their files are not.
     ///
-    /// Release 0.3 encoded records with unknown padding so, and kept them in every appendix too.
+    /// A table with strict padding has such records, and every appendix has a copy of them.
     /// The garbage makes a vacuum encode them again. A damaged table is left to the scrub.
     mutating func countDuplicatedBase() {
         let data = generation.data

@@ -11,12 +11,12 @@ import Synchronization
 struct TableScan {
     /// The rules that choose the rows.
     ///
-    /// A repair must reproduce a table exactly, so the rules of every release stay available.
+    /// A repair must reproduce a table exactly, so all rules by which tables were stored stay available.
     enum Rules: CaseIterable {
         case current
-        /// Release 0.3 takes unknown padding for damage, and has no rows for damaged records that
+        /// Unknown padding counts as damage, and there are no rows for damaged records that
         /// follow damage without a valid metadata CRC.
-        case original
+        case strictPadding
     }
 
     /// Numbers the temporary directories, because a scrub and a rebase may scan at the same time.
@@ -73,7 +73,8 @@ struct TableScan {
         switch step {
         case .record(let record):
             isAfterUnsealedDamage = false
-            let isInDoubt = rules == .original ? record.metaCRC == .broken : record.doubt != nil
+            let isInDoubt =
+                rules == .strictPadding ? record.metaCRC == .broken : record.doubt != nil
             let isSound = !isInDoubt && record.appendedAt < Counts.latestTime
             if isSound { header.lastAppend = max(header.lastAppend, record.appendedAt) }
             if !record.isDelete {
@@ -84,7 +85,7 @@ struct TableScan {
                 pending.append((record.header.id, nil))
             }
         case .damage(let damage):
-            if rules == .original, isAfterUnsealedDamage { return }
+            if rules == .strictPadding, isAfterUnsealedDamage { return }
             isAfterUnsealedDamage = damage.record?.verifiedFrame == nil
             // A damaged delete leaves its file in the table, so that a rebase writes an intact one.
             guard let found = damage.record?.header, found.size > 0 else { return }

@@ -157,9 +157,8 @@ struct CopyCheck {
         try rows.forEachRow { [builder] (row) throws(NeedleError) in
             let found = try builder.entry(row.key, through: &window)
             let live = found.flatMap { $0.isDeleted ? nil : $0.offset }
-            // The scan may have found a damaged record that is newer than the `.idx` entry. Earlier
-            // releases omitted damaged records when they rebuilt an index, so trust the scan if the
-            // source may run one of those releases.
+            // The scan may have found a damaged record that is newer than the `.idx` entry. A rebuilt
+            // index can lack its damaged records, so the scan counts unless the index is authoritative.
             let wasSkipped =
                 !isAuthoritative && live == scan.verified[row.key] && (live ?? 0) > row.offset
             // A rebuild may find a deleted file in damage where the scan has found nothing.

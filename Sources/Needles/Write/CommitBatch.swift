@@ -372,7 +372,7 @@ struct CommitBatch: ~Copyable {
         guard last != mark else { return }
         // The mark is dated like the record before it, where a gap in the history begins or ends.
         if mark == .copied || position > data.superBlock.firstRecord { try append(mark, at: 0) }
-        // Release 0.6 compacts without a mark, and then only the opening proves the file complete.
+        // A compacted file without a mark is known to be complete only since it was opened.
         if last == nil, data.superBlock.revision > 0 {
             try append(.complete, at: min(volume.openedAt, now))
         }

@@ -31,7 +31,7 @@ extension FlagReader {
     ///
     /// With `isList`, the value is a comma-separated list of paths.
     ///
-    /// Release 0.1 took paths literally, so it may have created a directory named `~/data`, for
+    /// A store can lie in a directory that is literally named `~/data`, for
     /// example. If the literal path holds server data, it is returned unchanged, with a warning.
     func resolve(_ found: Found, isList: Bool) -> String? {
         func items(_ text: String) -> [String] {

@@ -4,7 +4,7 @@ import Model
 struct WrittenValue {
     /// The value without quotes or comment, as it would be passed on the command line.
     private(set) var text: String
-    /// The value with its quotes and comment, as release 0.1 and SeaweedFS read it.
+    /// The value with its quotes and comment, as SeaweedFS reads it.
     let literal: String
     /// The error message, if the value is invalid.
     private(set) var problem: String?

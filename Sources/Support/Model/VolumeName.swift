@@ -40,8 +40,8 @@ public struct VolumeName: Sendable, Hashable, CustomStringConvertible {
     /// Returns whether a collection name can be part of a file name.
     ///
     /// The name must have at most 200 bytes, and no slash, backslash, control character or leading
-    /// dot. As an exception, a leading dot may be followed by a Unicode combining mark: earlier
-    /// releases accepted these names, and their volumes must still open.
+    /// dot. As an exception, a leading dot may be followed by a Unicode combining mark, because
+    /// stored volumes can have such names, and must still open.
     public static func isValid(collection: String) -> Bool {
         collection.utf8.count <= 200 && !collection.hasPrefix(".")
             && collection.unicodeScalars.allSatisfy {

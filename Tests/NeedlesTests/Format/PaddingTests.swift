@@ -77,7 +77,7 @@ enum Padding: CaseIterable {
         let table = try TableScan.run(
             BaseReader(encoding, of: 1, source: bases.provider(bench.name, encoding)),
             SuperBlock(replication: .single, ttl: .none), paths: bench.paths, on: PosixDisk(),
-            rules: .original
+            rules: .strictPadding
         ) { _ in }
         let spool = try volume.makeSpool()
         let head = table.header.bytes
