@@ -8,7 +8,10 @@ RELEASES = {
     "0.4.0": "1014c485",
     "0.5.0": "3a88cd4b",
     "0.6.0": "6faf7fa2",
+    "0.7.0": "39fd79a6",
 }
+# A rolling upgrade starts from this release only.
+LATEST = list(RELEASES)[-1]
 
 
 def since(first: str) -> list[str]:

@@ -231,8 +231,8 @@ def full() -> list[Step]:
 
 
 def earlier(release: str) -> str:
-    """The command that builds an earlier release once, and prints its binary; the checks of the oldest ones need an optimized build."""
-    return f"tools/dev/build-release {'--quick ' * (release in releases.since('0.3.0'))}{releases.RELEASES[release]}"
+    """The command that builds a release once, and prints its binary."""
+    return f"tools/dev/build-release --quick {releases.RELEASES[release]}"
 
 
 def system() -> list[Step]:
@@ -241,7 +241,7 @@ def system() -> list[Step]:
     # This program has the tests of the simulation that ran last.
     optimized_plants = swift_tests(LONG_PLANT_TESTS, program=".build-cluster/release/weedPackageTests.xctest")
     checks = {path.stem: str(path.relative_to(ROOT)) for path in sorted((ROOT / "Tests/System").glob("*/*.py"), key=lambda path: path.name)
-              if path.parent.name != "lib" and path.stem not in ("backup_reports", "file_systems", "harnesses", "runner", "library", "openapi_routes", "s3_rules",
+              if path.parent.name != "lib" and path.stem not in ("file_systems", "harnesses", "runner", "library", "openapi_routes",
                                    "scripts", "thread_sanitizer", "upgrade")}
     checks |= {name: f"Tests/System/{name}" for name in [
         "cache-check", "cluster-check", "crash-images", "hostile-clients", "kill-loop", "masters-check", "memory-check",
@@ -256,8 +256,7 @@ def system() -> list[Step]:
         Step("setup", "tools/setup --system", prepares=True),
         Step("release", release, ("setup",), prepares=True),
         SEAWEEDFS,
-        Step("earlier-release", f"{earlier('de21006')} && {earlier('0.2.0')}", ("setup",), Lane.BACKGROUND, prepares=True),
-        Step("recent-releases", " && ".join(map(earlier, releases.since("0.3.0"))), ("setup",), Lane.BACKGROUND, prepares=True),
+        Step("earlier-releases", f"{earlier('0.4.0')} && {earlier(releases.LATEST)}", ("setup",), Lane.BACKGROUND, prepares=True),
         Step("build-fuzzer", "tools/dev/fuzz 0", ("setup",), Lane.BACKGROUND, prepares=True),
         Step("simulate-masters", "tools/dev/simulate --masters 1 5000", ("setup",), Lane.BACKGROUND),
         Step("simulate-cluster", "tools/dev/simulate --cluster 1 1000", ("release",), Lane.BACKGROUND),
@@ -277,15 +276,10 @@ def system() -> list[Step]:
         Step("engine-check", "Tests/System/engine-check", ("setup",), Lane.BACKGROUND),
         *process_checks(binary, ("release", SEAWEEDFS.name), {
             "interop": "Tests/System/interop", "takeover": "Tests/System/takeover", "erasure": checks.pop("erasure")}, limit_seconds=LONG_SECONDS),
-        *process_checks(binary, ("release", "earlier-release"), {
-            "upgrade-check": f"OLD_WEED=$({earlier('de21006')}) Tests/System/upgrade-check",
-            "upgrade-check-0.2": f"OLD_WEED=$({earlier('0.2.0')}) Tests/System/upgrade-check --has-catalog"}),
-        *process_checks(binary, ("release", "recent-releases"), {
-            # Each of these three needs the last release that lacks a feature.
+        *process_checks(binary, ("release", "earlier-releases"), {
+            # This release only fills a disk, which is stored data that is too large for a fixture.
             "file_systems": f"OLD_WEED=$({earlier('0.4.0')}) Tests/System/storage/file_systems.py",
-            "backup_reports": f"OLD_WEED=$({earlier('0.4.0')}) Tests/System/backups/backup_reports.py",
-            "s3_rules": f"OLD_WEED=$({earlier('0.5.0')}) Tests/System/s3/s3_rules.py",
-            **{f"upgrade-{release}": f"OLD_WEED=$({earlier(release)}) Tests/System/clusters/upgrade.py" for release in releases.since("0.3.0")}}),
+            "upgrade": f"OLD_WEED=$({earlier(releases.LATEST)}) Tests/System/clusters/upgrade.py"}),
         Step("fuzz", "tools/dev/fuzz 3", ("build-fuzzer",)),
         *process_checks(binary, ("release",), {name: checks[name] for name in waiting}, Lane.SIDE),
         *process_checks(binary, ("release",), {name: checks[name] for name in checks if name not in waiting}),

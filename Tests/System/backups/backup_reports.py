@@ -8,7 +8,6 @@
     dead_disk   status offers to restore only saved volumes, and the disk stays with its server at a new address
     secure      a run reports with TLS and tokens, and the refusal of a white list names its remedy once
     standby     a standby keeps the results of its own backups
-    mixed       masters of the release in OLD_WEED take backups, and keep the results
 
 The binary is WEED_BINARY. The servers use free ports on loopback. clocks.py checks a schedule that stops.
 """
@@ -28,7 +27,6 @@ import search_path  # noqa: F401
 from cells import check
 from ledger import Ledger, follow, printed_commands
 from local_cluster import Cluster, run_scenarios
-from skips import skip
 
 
 def known(cluster):
@@ -211,35 +209,5 @@ def standby(cluster, ledger):
         check(known(other)["backup"]["state"] == "ok" and not known(cluster), "the wrong site knows the backup")
 
 
-def mixed(cluster, ledger):
-    if not os.environ.get("OLD_WEED"):
-        return skip("backups with masters of the last release", "OLD_WEED names no binary")
-    cluster.start(1, masters=3, flags=["-holdUpgrade"])
-    ledger.upload(3)
-
-    def restart(master, binary):
-        master.kill()
-        master.words[0] = binary
-        master.start()
-        # The leader needs a moment to miss a follower, so only the new process can show that it has started.
-        cluster.wait("the master", lambda: cluster.request(master.port, "/cluster/status").json().get("Leader"))
-        cluster.wait("a healthy cluster", lambda: cluster.run("status"))
-
-    old = os.path.abspath(os.environ["OLD_WEED"])
-    followers = [master for master in cluster.masters if master is not cluster.leader()]
-    for master in followers:
-        restart(master, old)
-    cluster.offline("backup", "-dir=first", f"-master={followers[0].address}")
-    check(list(known(cluster)) == ["first"], "the run through an older follower was not reported")
-    restart(cluster.leader(), old)
-    check("not told" not in cluster.run("backup -dir=second"), "an older leader causes a warning")
-    cluster.run("backup forget -dir=first", code=1, says="keeps no record")
-    for binary in (old, cluster.weed):
-        for master in cluster.masters:
-            restart(master, binary)
-    check(list(known(cluster)) == ["first"], "the rollback has lost the result")
-    ledger.check()
-
-
 if __name__ == "__main__":
-    run_scenarios("backup-reports", __doc__, [failing, limits, elections, reboot, dead_disk, secure, standby, mixed], prepare=Ledger)
+    run_scenarios("backup-reports", __doc__, [failing, limits, elections, reboot, dead_disk, secure, standby], prepare=Ledger)

@@ -6,7 +6,6 @@
     quota        a full quota refuses puts with a 403, while reads and deletes go on
     steps        objects can be read, replaced, deleted, swept and checked after a rule has encoded and tiered them
     clients      restic and rclone, through two gateways, verify their data after encoding and after tiering
-    rollback     the first bucket keeps the masters from returning to OLD_WEED, and its volume servers lose no object
 
 The binary is WEED_BINARY. The servers use free ports on loopback.
 """
@@ -227,42 +226,5 @@ def clients(lab, random):
     verify()
 
 
-def rollback(lab, random):
-    if not os.environ.get("OLD_WEED"):
-        return skip("a rollback with buckets", "OLD_WEED names no binary")
-    old, new = os.path.abspath(os.environ["OLD_WEED"]), lab.weed
-    lab.start(3, flags=["-defaultReplication=001"])
-    master, s3 = lab.leader(), S3(lab.gateway().port)
-    words = master.words[1:]
-
-    def restart(*program):
-        master.terminate(), master.start(list(program)), lab.await_servers()
-    restart(new, *words, "-holdUpgrade")
-    check(b"-holdUpgrade" in s3.expect("NotImplemented", "PUT", "pics").body, "the refusal does not name its cause")
-    restart(old, *words), restart(new, *words)
-    lab.wait("the bucket", lambda: s3.put("pics"))
-    objects = fill(s3, random)
-    s3.expect(204, "DELETE", "pics/" + objects.popitem()[0])
-    master.terminate()
-    lab.offline("raft", "status", f"-mdir={master.directory}", says="a bucket")
-    master.start([old, *words])
-    lab.wait("the old master to exit", lambda: not master.is_running())
-    master.start([new, *words]), lab.await_servers()
-
-    # Nothing keeps volume servers from a rollback, so they must keep the volumes whole, also in a vacuum and under rules.
-    def replace(binary):
-        for server in lab.servers:
-            server.terminate()
-            server.start([binary, *server.words[1:]])
-            lab.await_servers(), lab.healthy()
-    replace(old)
-    lab.run("collection set s3_pics -yes -ttl=1m"), lab.run("collection set * -tierAfter=1s")
-    lab.take_step("s3_pics", "-encodeAfter=1s", "-shards=4+2")
-    lab.run("volume vacuum -garbage=0", says=f"volume {lab.names()}")
-    replace(new)
-    read_all(s3, objects)
-    lab.run("bucket check pics")
-
-
 if __name__ == "__main__":
-    run_scenarios("s3_rules", __doc__, [replication, disks, quota, steps, clients, rollback], Lab)
+    run_scenarios("s3_rules", __doc__, [replication, disks, quota, steps, clients], Lab)

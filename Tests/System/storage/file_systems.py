@@ -171,7 +171,7 @@ def used_disk(disk, weed, old):
         with contextlib.suppress(Fault):
             disk.free(seconds=15)
         held = disk.fill()
-    say(f"  the last release holds {held:.0%}, and leaves {disk.surplus() >> 20} MiB beyond the ends of its data files")
+    say(f"  release 0.4 holds {held:.0%}, and leaves {disk.surplus() >> 20} MiB beyond the ends of its data files")
     before = disk.data_files()
     with disk.served_by(weed):
         check(before.items() <= disk.data_files().items(), "opening the volumes changed the length or time of a data file")
@@ -215,7 +215,7 @@ def main():
                 continue
         say(f"{title}: of {disk.offered >> 20} MiB, " + ", ".join(f"{share:.0%} {stage}" for stage, share in shares.items()))
         expected = expected or shares
-        # The last release leaves garbage, and on btrfs replaced blocks, which only a vacuum frees.
+        # Release 0.4 leaves garbage, and on btrfs replaced blocks, which only a vacuum frees.
         stages = ["refilled"] if trial is used_disk else shares
         faults += [f"{title}: holds {shares[stage]:.0%} when {stage}, and ext4 {expected[stage]:.0%}"
                    for stage in stages if shares[stage] < TOLERANCE * expected[stage]]

@@ -119,7 +119,7 @@ def restored_buckets(cluster, expected):
 def main():
     options = base_parser(__doc__.splitlines()[0]).parse_args()
     weed, base = find_weed(options.weed), Path(Scratch(options, "stored-formats").path).resolve()
-    runs = [(f"clusters/{version}.tar.gz", scenario) for version in ("0.2.0", "0.3.0") for scenario in (upgraded, restored)]
+    runs = [(f"clusters/{version}.tar.gz", scenario) for version in ("0.2.0", "0.3.0", "0.5.0") for scenario in (upgraded, restored)]
     runs += [("release-0.4/store.tar.gz", scenario) for scenario in (whole, lost_master, backup_only)]
     runs += [("release-0.6/store.tar.gz", scenario) for scenario in (upgraded_buckets, restored_buckets)]
     for number, (archive, scenario) in enumerate(runs):
