@@ -23,9 +23,9 @@ import Testing
     }
 
     @Test func `every command and flag of the last release is accepted`() throws {
-        let bytes = try #require(Files.read(Repository.fixtures + "/commands-0.2.0.txt"))
+        let bytes = try #require(Files.read(Repository.fixtures + "/commands-0.7.0.txt"))
         let lines = String(decoding: bytes, as: UTF8.self).split(separator: "\n").dropFirst()
-        #expect(lines.count == 58)
+        #expect(lines.count == 110)
         for line in lines { #expect(Line.message(words("\(line) -h")) == "accepted") }
     }
 
