@@ -2,10 +2,10 @@ import Foundation
 import TestSupport
 import Testing
 
-/// See `Tests/Fixtures/release-de21006/README.md`.
-@Suite("A cluster of release de21006")
+/// See `Tests/Fixtures/release-0.1-cluster/README.md`.
+@Suite("A cluster of release 0.1")
 struct ReleaseClusterTests {
-    private static let fixture = Repository.fixtures + "/release-de21006"
+    private static let fixture = Repository.fixtures + "/release-0.1-cluster"
 
     @Test func opensWithItsFilesDrainMaintenanceModeAndSealedVolume() async throws {
         try await onThread {

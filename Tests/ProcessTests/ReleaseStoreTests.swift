@@ -2,8 +2,8 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Directories that an earlier release wrote and was killed over; see `Tests/Fixtures/release/README.md`.
-@Suite("Directories of an earlier release")
+/// Directories that release 0.1 wrote and was killed over; see `Tests/Fixtures/release-0.1/README.md`.
+@Suite("Directories of release 0.1")
 struct ReleaseStoreTests {
     @Test func isServedWrittenToAndServedAgain() async throws {
         try await onThread {
@@ -53,7 +53,7 @@ private struct Store {
     let manifest: GoldenManifest
 
     init() throws {
-        let fixture = Repository.fixtures + "/release"
+        let fixture = Repository.fixtures + "/release-0.1"
         directory = try TemporaryDirectory("release")
         let tar = try Child(
             ["tar", "-xzf", fixture + "/store.tar.gz", "-C", directory.path],
