@@ -17,6 +17,7 @@ import json
 import random
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 sys.dont_write_bytecode = True
@@ -122,7 +123,9 @@ def main():
     runs = [(f"clusters/{version}.tar.gz", scenario) for version in ("0.2.0", "0.3.0", "0.5.0") for scenario in (upgraded, restored)]
     runs += [("release-0.4/store.tar.gz", scenario) for scenario in (whole, lost_master, backup_only)]
     runs += [("release-0.6/store.tar.gz", scenario) for scenario in (upgraded_buckets, restored_buckets)]
-    for number, (archive, scenario) in enumerate(runs):
+
+    def run(number):
+        archive, scenario = runs[number]
         with contextlib.closing(GatewayCluster(weed, base / str(number), timeout=120)) as cluster:
             subprocess.run(["tar", "-xzf", ROOT / "Tests/Fixtures" / archive, "-C", cluster.base], check=True)
             expected, files = json.loads((cluster.base / "expected.json").read_text()), Files(cluster, random.Random(0))
@@ -131,6 +134,10 @@ def main():
             scenario(cluster, expected)
             files.read_all()
             say(f"{archive}, {scenario.__name__}: {len(files.contents)} files are as they were stored")
+
+    # The scenarios mostly wait.
+    with ThreadPoolExecutor(2) as pool:
+        list(pool.map(run, range(len(runs))))
 
 
 if __name__ == "__main__":
