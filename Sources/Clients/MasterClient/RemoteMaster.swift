@@ -175,15 +175,9 @@ extension RemoteMaster: LeaseGrantor {
             $0.directory = request.directory.bits
             $0.catalogAuthority = request.authority
         }
-        let isMember = try? await channels.call(master, timeout: LeaseRequest.timeout) { client in
-            do {
-                return try await client.unary(MasterPb_Seaweed.requestLease, message).isMember
-            } catch let error as RPCError where error.code == .unimplemented {
-                // A cluster with a leader of release 0.6 serves reads as that release did.
-                return true
-            }
-        }
-        return isMember ?? false
+        let response = try? await channels.call(
+            master, timeout: LeaseRequest.timeout, MasterPb_Seaweed.requestLease, message)
+        return response?.isMember ?? false
     }
 }
 

@@ -19,7 +19,7 @@ package struct Gateways: Sendable {
     package struct Row: Sendable {
         fileprivate var entry: GatewayRoster.Entry
         package let state: State
-        /// The last report of a gateway that is up, unless it runs release 0.6.
+        /// The last report of a gateway that is up, if this leader can read it.
         package fileprivate(set) var report: GatewayReport?
         /// Whether it runs on earlier keys or certificates, because its files are invalid.
         package fileprivate(set) var hasFailedReload = false

@@ -1,6 +1,4 @@
 /// What a gateway tells the leader about itself every few seconds, as a volume server's heartbeat does.
-///
-/// Gateways of release 0.6 send none.
 package struct GatewayReport: Sendable, Codable {
     /// The most findings, and the most failing volume servers, in one report.
     package static let listLimit = 8

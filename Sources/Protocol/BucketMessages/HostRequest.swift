@@ -67,7 +67,7 @@ package struct HostRequest: Sendable {
     package static let path = "/bucket"
     /// The response header with the ``BucketError/Kind`` of a failure, whose body is its text.
     package static let errorHeader: StaticString = "x-weed-bucket-error"
-    /// The request header that stands for ``anticipates``, and that release 0.6 ignores.
+    /// The request header that stands for ``anticipates``.
     package static let anticipationHeader: StaticString = "x-weed-bucket-anticipate"
     /// The file id that a gateway's token names; volume 0 never exists.
     package static let tokenSubject = "0,0200000000"

@@ -10,7 +10,7 @@ package struct LeaderRequest: Sendable {
         case report
         /// Puts the ``KeyQuestion``s in `details` to the gateways, and returns their answers so far.
         case askGateways
-        /// Returns a few volume servers that are up; leaders of release 0.6 lack this.
+        /// Returns a few volume servers that are up.
         case sample
         /// Returns a bucket's names volume with its servers.
         case find
@@ -102,9 +102,9 @@ package struct LeaderReply: Sendable, Codable {
     package var cookie: UInt32 = 0
     package var buckets: [String] = []
     package var dataVolumes: [VolumeID] = []
-    /// Leaders of release 0.6 lack this.
+    /// The response to `describe`, beside the ``dataVolumes``.
     package var room: Room?
-    /// The response to a ``GatewayReport``, which leaders of release 0.6 lack.
+    /// The response to a ``GatewayReport``.
     package var gateway: GatewayReport.Reply?
     /// The response to `askGateways`, with an entry for each gateway.
     package var keyAnswers: [KeyAnswers]?

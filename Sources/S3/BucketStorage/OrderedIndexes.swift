@@ -10,7 +10,7 @@ import Replication
 /// Keeps an index by name beside each of a server's names volumes, which only listings use.
 ///
 /// An index stores no position. It is compared with its volume when a process first opens it, so that
-/// no crash, restore or earlier release can leave it wrong. While the volume's disk is full, the index
+/// no crash or restore can leave it wrong. While the volume's disk is full, the index
 /// is in a temporary directory, because clients list a bucket in order to empty it.
 ///
 /// Only the indexes that ``IndexUse`` chooses stay open. The position of a closed one remains in

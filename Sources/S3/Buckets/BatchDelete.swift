@@ -107,10 +107,8 @@ package struct BatchDelete: Sendable {
             let outcomes = bytes.readableBytesView.compactMap(Removal.Outcome.init)
             return outcomes.count == removals.count ? outcomes : unknown
         } catch {
-            if error.kind == .unknown { return unknown }
-            // A server of release 0.6 fails a request that it does not know.
-            guard error.kind == .failed else { throw error }
-            return removals.map { _ in .refused }
+            guard error.kind == .unknown else { throw error }
+            return unknown
         }
     }
 }

@@ -121,10 +121,11 @@ extension ClusterLink.OnLoop: BucketEnvironment {
                     response.status > 500 ? .unavailable : .failed, "\(master): \(response.failure)"
                 )
             }
-            // An earlier master has no such route, and answers with something else.
+            // SeaweedFS's master has no such route, and answers with something else.
             throw BucketError(
                 .oldServer,
-                "buckets need release 0.6 on every master, without -disableHttp: check \(master)")
+                "buckets need masters that are not SeaweedFS's, without -disableHttp: check \(master)"
+            )
         }
         if let failure = reply.failure { throw failure }
         return reply
@@ -167,7 +168,7 @@ extension ClusterLink.OnLoop: BucketEnvironment {
             link.suspect(server)
             let reason = response.head.header(AccessControl.refusalHeader) ?? text
             let advice =
-                response.status == 400 ? "; buckets need release 0.6 on every volume server" : ""
+                response.status == 400 ? "; a SeaweedFS volume server cannot store buckets" : ""
             throw BucketError(
                 response.status < 500 ? .failed : .unknown,
                 "status \(response.status): \(reason)\(advice)")

@@ -86,7 +86,7 @@ final class BodyRelay: Sendable {
         }
     }
 
-    /// Records how much a member has; `nil` means that it has failed, or runs an earlier release.
+    /// Records how much a member has; `nil` means that it has failed.
     private func endPiece(to peer: String, at end: UInt64?) {
         let waiter = members.withLock { members in
             let waiter = members.removeValue(forKey: peer)?.waiter

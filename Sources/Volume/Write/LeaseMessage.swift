@@ -4,7 +4,7 @@ import Model
 
 /// The HTTP format in which a member asks another for a lease.
 ///
-/// The request is a ``MemberMessage`` without a version, which release 0.6 refuses.
+/// The request is a ``MemberMessage`` without a version.
 enum LeaseMessage {
     /// The request header with the address of the asking server.
     private static let holderHeader: StaticString = "x-lease-holder"
@@ -31,11 +31,8 @@ enum LeaseMessage {
         exchange.respond(200, body: .empty) { $0.add(answerHeader, "\(isConfirmed)") }
     }
 
-    /// Returns whether a response confirms the replica.
-    ///
-    /// A refusal by release 0.6 counts, so that reads go on during an upgrade as they did before it.
+    /// Returns whether a response confirms the replica, which no refusal or failure does.
     static func confirms(_ response: ClientResponse) -> Bool {
-        if let answer = response.head.header(answerHeader) { return answer == "true" }
-        return response.status == 421 && response.head.header(MemberMessage.epochHeader) != nil
+        response.head.header(answerHeader) == "true"
     }
 }

@@ -322,6 +322,20 @@ import WireMessages
         return try await body()
     }
 
+    @Test("A leader that does not know the call for a lease grants none")
+    func unknownLeaseCall() async throws {
+        let pair = try await HeartbeatPair()
+        pair.master.react(.member(.init()))
+        let remote = RemoteMaster(
+            HeartbeatConfiguration(masters: [pair.address]), channels: pair.channels,
+            logger: .silent)
+        _ = try await Self.patiently { try await remote.report(report([])) }
+        let request = LeaseRequest(volume: 7, directory: DirectoryID(bits: 1), authority: 1)
+        #expect(await !remote.requestLease(request))
+        await remote.disconnected("uuid-1")
+        await pair.end()
+    }
+
     @Test("Reports wait for a leader, and fail with a reason")
     func remoteMaster() async throws {
         let pair = try await HeartbeatPair()

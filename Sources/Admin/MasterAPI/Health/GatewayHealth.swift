@@ -114,13 +114,8 @@ struct GatewayHealth {
         let silent = present.count > 1 ? present.filter { $0.report == nil } : []
         return HealthIssue(
             .note, "The keys of the S3 gateways have not been compared",
-            reasons: silent.map {
-                "\($0.address) \($0.state == .up ? "runs release 0.6" : "has not reported to this leader yet")"
-            }.limited,
-            remedy: silent.contains { $0.state == .up }
-                ? "A gateway of release 0.6 also accepts some keys that later ones refuse, so upgrade it soon."
-                : "A running gateway reports within seconds."
-        )
+            reasons: silent.map { "\($0.address) has not reported to this leader yet" }.limited,
+            remedy: "A running gateway reports within seconds.")
     }
 
     private var hasSwitchedOffKeys: Bool {

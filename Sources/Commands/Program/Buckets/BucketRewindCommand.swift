@@ -138,7 +138,8 @@ struct BucketRewindCommand: Previewable, Sendable {
 
     /// Throws if the restored bytes would fill a disk, where a vacuum could drop those yet to be restored.
     private func requireRoom(for bytes: UInt64, _ rewind: BucketRewind) async throws {
-        guard !isForced, bytes > 0, let room = try await rewind.room() else { return }
+        guard !isForced, bytes > 0 else { return }
+        let room = try await rewind.room()
         let need = "the rewind stores \(Quantity.size(bytes)) anew, but"
         guard bytes <= room.usable else {
             throw CommandFailure(

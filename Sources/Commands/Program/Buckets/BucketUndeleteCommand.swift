@@ -65,8 +65,6 @@ struct BucketUndeleteCommand: Previewable, Sendable {
         let history: BucketHistory
         do {
             history = try await BucketHistory(of: bucket)
-        } catch let error as BucketError where error.kind == .oldServer {
-            return nil
         } catch {
             return "it is unknown whether a vacuum has dropped more objects: \(error)"
         }

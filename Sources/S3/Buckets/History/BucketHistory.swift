@@ -51,9 +51,7 @@ package struct BucketHistory: Sendable {
                 failures.first { $0.kind != .failed } ?? failures.first
                 ?? BucketError(.unavailable, "no server has volume \(bucket.id): see `weed status`")
             guard failure.kind != .failed else {
-                throw BucketError(
-                    .oldServer,
-                    "no server can send the history, which release 0.6 lacks: \(failure)")
+                throw BucketError(.failed, "no server can send the history: \(failure)")
             }
             try await retries.pause(after: failure)
         }

@@ -56,10 +56,13 @@ package struct BucketRewind: Sendable {
 
     private var bucket: BucketHandle { history.bucket }
 
-    /// Returns the room for the restored bytes, or `nil` if the leader is too old to tell.
-    package func room() async throws -> LeaderReply.Room? {
+    /// Returns the room for the restored bytes.
+    package func room() async throws -> LeaderReply.Room {
         let request = LeaderRequest(.describe, bucket.name, volume: bucket.id)
-        return try await bucket.environment.askPatiently(request).room
+        guard let room = try await bucket.environment.askPatiently(request).room else {
+            throw BucketError(.failed, "the leader has not said how much room the disks have")
+        }
+        return room
     }
 
     package func run(isDryRun: Bool, report: Report) async throws -> Summary {

@@ -22,9 +22,6 @@ final class SimulatedGateway: SpareMemory, @unchecked Sendable {
     /// The number of chunks for which the gateway still has spare memory.
     private let spareChunks = Mutex(4)
 
-    /// Whether the servers treat this gateway as those of release 0.6 would.
-    var meetsOldServers: Bool { node == Self.nodes.last }
-
     init(_ site: BucketSite, node: Int = nodes.lowerBound, sweepWait: Duration) {
         var settings = BucketSettings()
         settings.sweepWait = sweepWait
@@ -187,10 +184,7 @@ final class GatewayRequest: BucketEnvironment, @unchecked Sendable {
         bytes.writeImmutableBuffer(request.payload)
         do throws(BucketError) {
             var received = try HostRequest(decoding: bytes)
-            received.anticipates = request.anticipates && !gateway.meetsOldServers
-            if gateway.meetsOldServers, case .remove = received.operation {
-                throw BucketError(.failed, "the request comes from a later release")
-            }
+            received.anticipates = request.anticipates
             // The first gateway's reads go the way of those in a server's own process.
             if gateway.node == SimulatedGateway.nodes.first,
                 let reply = site.answerAtOnce(received, on: server)

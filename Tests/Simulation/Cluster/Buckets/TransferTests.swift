@@ -97,11 +97,11 @@ private let large = (0..<400).map { UInt8(truncatingIfNeeded: $0 * 7) }
         }
     }
 
-    @Test(arguments: [7, 8]) func aBatchDeleteIsOneChangeUnlessItsServerIsOld(node: Int) {
+    @Test func aBatchDeleteIsOneChange() {
         BucketScript.play { run in
             let names = (0..<20).map { Array("\($0)".utf8) }
             for name in names.dropLast() { try run.perform { try await $0.put(name) } }
-            let gateway = SimulatedGateway(run.site, node: node, sweepWait: .seconds(180))
+            let gateway = SimulatedGateway(run.site, node: 7, sweepWait: .seconds(180))
             let client = GatewayClient(gateway, BucketRun.buckets[0])
             let changes = Box(0)
             client.request.holdsBefore = { operation in
@@ -109,7 +109,7 @@ private let large = (0..<400).map { UInt8(truncatingIfNeeded: $0 * 7) }
                 return false
             }
             try run.world.finish { try await client.deleteAll(names.map { ($0, nil) }) }
-            try run.world.expect(changes.value == (gateway.meetsOldServers ? 20 : 0), "the changes")
+            try run.world.expect(changes.value == 0, "the changes")
             try run.perform { try await $0.list() }
             try run.world.run(for: second)
             run.site.checker.checkSwept(BucketRun.buckets[0])
