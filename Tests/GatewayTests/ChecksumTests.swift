@@ -1,3 +1,4 @@
+import BucketMessages
 import Bytes
 import Digests
 import Testing
@@ -5,8 +6,8 @@ import Testing
 @testable import Gateway
 
 @Suite struct ChecksumTests {
-    @Test(arguments: [BodyChecksum.Algorithm.crc32, .crc32c, .crc64nvme])
-    func theCRCsOfPartsCombineToThatOfTheWhole(_ algorithm: BodyChecksum.Algorithm) throws {
+    @Test(arguments: [ChecksumAlgorithm.crc32, .crc32c, .crc64nvme])
+    func theCRCsOfPartsCombineToThatOfTheWhole(_ algorithm: ChecksumAlgorithm) throws {
         var whole = BodyChecksum(algorithm)
         var combined = BodyChecksum(algorithm)
         for count in [9, 70_001, 0, 1, 4096] {

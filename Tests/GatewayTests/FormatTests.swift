@@ -23,11 +23,35 @@ import Testing
         }
     }
 
+    @Test(arguments: ChecksumAlgorithm.allCases)
+    func metadataIsStoredAsOneListOfHeaders(algorithm: ChecksumAlgorithm) throws {
+        let client = [ObjectHeader("x-amz-meta-a", "b"), ObjectHeader("content-type", "c/d")]
+        let tags = ObjectHeader("x-amz-tagging", "e=f&g=h")
+        var object = ObjectMetadata(clientHeaders: client, tags: tags.value)
+        var upload = object
+        object.checksum = StoredChecksum(algorithm, value: "AAAA-2")
+        upload.uploadChecksum = UploadChecksum(algorithm, type: "COMPOSITE")
+        upload.isCreateOnly = true
+        let checksum = ObjectHeader("x-amz-checksum-\(algorithm.rawValue)", "AAAA-2")
+        let ofUpload = [
+            ObjectHeader("x-amz-checksum-algorithm", algorithm.rawValue.uppercased()),
+            ObjectHeader("x-amz-checksum-type", "COMPOSITE"), ObjectHeader("create-only", "true"),
+        ]
+        let cases: [(ObjectMetadata, [ObjectHeader])] = [
+            (ObjectMetadata(), []), (object, [checksum] + client + [tags]),
+            (upload, client + [tags] + ofUpload),
+        ]
+        for (metadata, stored) in cases {
+            #expect(metadata.encoded == stored.encoded)
+            #expect(try ObjectMetadata(decoding: stored.encoded) == metadata)
+        }
+    }
+
     @Test func aRecordThatIsCutShortIsRefused() throws {
         var record = NameRecord(.part, tag: 1, modified: 2)
         record.name = [3]
         record.upload = UploadID(time: 4, random: 5)
-        record.headers = [ObjectHeader("a", "b")]
+        record.metadata.clientHeaders = [ObjectHeader("a", "b")]
         record.replaced = [Extent(first: FileID(volume: 6, key: 7, cookie: 8), chunkBits: 9)]
         let bytes = record.encoded
         #expect(try NameRecord(decoding: bytes) == record)

@@ -9,6 +9,14 @@ package struct NameRecord: Sendable, Equatable {
         /// A completion has taken the upload, which can then never be aborted.
         case closedUpload
         case part, descriptor, seal, runningSweep, finishedSweep, configuration
+
+        /// Whether a record of this kind has ``NameRecord/properties`` instead of metadata.
+        fileprivate var describesBucket: Bool {
+            switch self {
+            case .object, .openUpload, .closedUpload, .part: false
+            case .descriptor, .seal, .runningSweep, .finishedSweep, .configuration: true
+            }
+        }
     }
 
     /// The most extents in a record, which keeps it below 3 MiB.
@@ -25,7 +33,9 @@ package struct NameRecord: Sendable, Equatable {
     /// The upload to which the record belongs, or which has made the object.
     package var upload: UploadID?
     package var etag = ETag(md5: [])
-    package var headers: [ObjectHeader] = []
+    package var metadata = ObjectMetadata()
+    /// The named texts in a record of the bucket itself: its configuration, or a sweep's findings.
+    package var properties: [ObjectHeader] = []
     package var extents: [Extent] = []
     /// The extents of a part's earlier versions, which a completion may have read.
     package var replaced: [Extent] = []
@@ -56,7 +66,7 @@ extension NameRecord: FieldCodable {
         buffer.put(bytes: name)
         buffer.put(upload)
         buffer.put(etag)
-        buffer.put(headers)
+        if kind.describesBucket { buffer.put(properties) } else { buffer.put(metadata) }
         buffer.put(extents)
         buffer.put(replaced)
     }
@@ -68,7 +78,11 @@ extension NameRecord: FieldCodable {
         name = try buffer.bytes()
         upload = try buffer.take()
         etag = try buffer.take()
-        headers = try buffer.take()
+        if kind.describesBucket {
+            properties = try buffer.take()
+        } else {
+            metadata = try buffer.take()
+        }
         extents = try buffer.take()
         replaced = try buffer.take()
     }

@@ -13,7 +13,9 @@ package struct BucketConfiguration: Sendable {
     /// A number that changes with the documents; it is 0 while there are none.
     package var version: UInt64 { record?.tag ?? 0 }
 
-    package subscript(name: String) -> String? { record?.headers.first { $0.name == name }?.value }
+    package subscript(name: String) -> String? {
+        record?.properties.first { $0.name == name }?.value
+    }
 
     /// Stores or removes one document, and keeps the others.
     package static func set(_ name: String, to text: String?, in bucket: BucketHandle) async throws
@@ -24,9 +26,9 @@ package struct BucketConfiguration: Sendable {
         try await bucket.records.update(RecordKey.configuration, seen: Self(of: bucket).record) {
             old in
             var new = bucket.environment.newRecord(.configuration)
-            new.headers = (old?.headers ?? []).filter { $0.name != name }
-            if let text { new.headers.append(ObjectHeader(name, text)) }
-            return new.headers.isEmpty ? nil : new
+            new.properties = (old?.properties ?? []).filter { $0.name != name }
+            if let text { new.properties.append(ObjectHeader(name, text)) }
+            return new.properties.isEmpty ? nil : new
         }
     }
 }

@@ -95,7 +95,7 @@ package struct BucketObject: Sendable {
     ///
     /// `isUnconditional` says that every record meets the condition, which can save a read.
     package func put(
-        _ source: any ObjectSource, headers: [ObjectHeader], isUnconditional: Bool = false,
+        _ source: any ObjectSource, metadata: ObjectMetadata, isUnconditional: Bool = false,
         if condition: ObjectCondition
     )
         async throws -> NameRecord
@@ -103,25 +103,25 @@ package struct BucketObject: Sendable {
         guard isUnconditional, !keepsExisting, ChunkIDs.areShared(for: source.length, in: bucket),
             let guess = bucket.guessed()
         else {
-            return try await store(headers, if: condition) {
+            return try await store(metadata, if: condition) {
                 try await $0.write(source, as: .object)
             }
         }
         let content = try await LastChunk(whole: source, in: bucket.environment)
         do {
-            return try await BucketObject(name, in: guess).store(headers, if: condition) {
+            return try await BucketObject(name, in: guess).store(metadata, if: condition) {
                 try await $0.write(content, as: .object)
             }
         } catch let error as BucketError where error.kind == .noBucket {
             // The bucket may have been created again.
-            return try await store(headers, if: condition) {
+            return try await store(metadata, if: condition) {
                 try await $0.write(content, as: .object)
             }
         }
     }
 
     private func store(
-        _ headers: [ObjectHeader], if condition: ObjectCondition,
+        _ metadata: ObjectMetadata, if condition: ObjectCondition,
         _ write: (inout ChunkWriter) async throws -> NameRecord
     ) async throws -> NameRecord {
         // 1. A condition that fails already spares the client the upload.
@@ -131,7 +131,9 @@ package struct BucketObject: Sendable {
             // 2. The chunks go under new ids, to which nothing refers yet.
             var record = try await write(&writer)
             record.name = name
-            record.headers += headers
+            // The checksum is that of the bytes that were written.
+            record.metadata.clientHeaders = metadata.clientHeaders
+            record.metadata.tags = metadata.tags
             // 3. The swap of the record is the commit point. It checks the condition again, because
             // another put may have come since step 1. The old chunks are then deleted.
             let stored = try await install(record, over: seen, if: condition)
@@ -172,19 +174,19 @@ package struct BucketObject: Sendable {
         return true
     }
 
-    /// Changes headers that are no part of the object's version, so that its date stays.
-    package func annotate(_ change: ([ObjectHeader]) -> [ObjectHeader]) async throws {
+    /// Changes the tags, which are no part of the object's version, so that its date stays.
+    package func setTags(_ tags: String?) async throws {
         try await replace(bucket.records.read(key), if: { _ in }) { old in
             guard var new = old else { throw Self.absence }
-            new.headers = change(new.headers)
+            new.metadata.tags = tags
             if new != old { new.tag = bucket.environment.random() }
             return new
         }
     }
 
-    /// Gives the object other headers, and keeps its chunks.
-    package func setHeaders(
-        _ headers: (NameRecord) -> [ObjectHeader], if condition: ObjectCondition
+    /// Gives the object other metadata, and keeps its chunks and their checksum.
+    package func setMetadata(
+        _ metadata: (NameRecord) -> ObjectMetadata, if condition: ObjectCondition
     )
         async throws -> NameRecord
     {
@@ -194,7 +196,8 @@ package struct BucketObject: Sendable {
             new.name = name
             new.etag = old.etag
             new.extents = old.extents
-            new.headers = headers(old)
+            new.metadata = metadata(old)
+            new.metadata.checksum = old.metadata.checksum
             return new
         }
         return new

@@ -175,7 +175,7 @@ struct ChunkWriter {
     {
         var record = bucket.environment.newRecord(kind)
         record.etag = ETag(md5: last.md5)
-        record.headers = last.checksums
+        record.metadata.checksum = last.checksum
         record.extents = extents
         precondition(record.size == size, "the acknowledged chunks hold the whole object")
         return record

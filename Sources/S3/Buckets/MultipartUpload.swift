@@ -9,15 +9,13 @@ import Model
 package struct MultipartUpload: Sendable {
     package typealias Part = (number: Int, record: NameRecord)
 
-    /// Makes an object's headers of the upload's headers and the parts, and may refuse the parts.
-    package typealias HeaderChoice = ([ObjectHeader], [NameRecord]) throws -> [ObjectHeader]
+    /// Makes an object's checksum of the upload's kind of checksum and the parts, and may refuse the parts.
+    package typealias ChecksumChoice = (UploadChecksum?, [NameRecord]) throws -> StoredChecksum?
 
     package static let partNumbers = 1...10_000
     private static let objectLimit: UInt64 = 5 << 40
     /// The number of parts whose records are removed together.
     private static let removalWindow = 32
-    /// Marks an upload that replaces no object; a caller who may replace none finds no other upload.
-    private static let createOnly = ObjectHeader("create-only", "true")
 
     package static let absence = BucketError(
         .noUpload, "there is no such upload: it may have been completed or aborted")
@@ -35,7 +33,7 @@ package struct MultipartUpload: Sendable {
     private var bucket: BucketHandle { object.bucket }
 
     /// Opens an upload; it draws another id if the key of the first is taken.
-    package static func begin(_ object: BucketObject, headers: [ObjectHeader]) async throws
+    package static func begin(_ object: BucketObject, metadata: ObjectMetadata) async throws
         -> MultipartUpload
     {
         let environment = object.bucket.environment
@@ -43,7 +41,8 @@ package struct MultipartUpload: Sendable {
             let upload = MultipartUpload(
                 UploadID(time: environment.wallClock, random: environment.random()), of: object)
             var record = upload.newRecord(.openUpload)
-            record.headers = headers + (object.keepsExisting ? [createOnly] : [])
+            record.metadata = metadata
+            record.metadata.isCreateOnly = object.keepsExisting
             if try await object.bucket.records.swap(upload.key, from: nil, to: record) {
                 return upload
             }
@@ -60,14 +59,15 @@ package struct MultipartUpload: Sendable {
     private func requireOpen(_ record: NameRecord?) throws -> NameRecord {
         guard let record, record.kind == .openUpload, record.upload == id,
             record.name == object.name,
-            !object.keepsExisting || record.headers.contains(Self.createOnly)
+            // A caller who may replace no object finds no upload that may replace one.
+            !object.keepsExisting || record.metadata.isCreateOnly
         else { throw Self.absence }
         return record
     }
 
-    /// Returns the headers with which an open upload began.
-    package func headers() async throws -> [ObjectHeader] {
-        try requireOpen(await bucket.records.read(key)).headers
+    /// Returns the kind of checksum with which an open upload began.
+    package func checksum() async throws -> UploadChecksum? {
+        try requireOpen(await bucket.records.read(key)).metadata.uploadChecksum
     }
 
     /// Stores a part; it keeps the chunks of one that it replaces, which a completion may be using.
@@ -110,7 +110,7 @@ package struct MultipartUpload: Sendable {
 
     /// Makes an object of the parts with these ascending numbers, each of which `isWanted` must accept.
     package func complete(
-        _ numbers: [Int], isWanted: (Part) -> Bool, headers: HeaderChoice = { stored, _ in stored },
+        _ numbers: [Int], isWanted: (Part) -> Bool, checksum: ChecksumChoice = { _, _ in nil },
         if condition: ObjectCondition
     )
         async throws -> NameRecord
@@ -123,8 +123,9 @@ package struct MultipartUpload: Sendable {
         let wanted = Set(numbers)
         let parts = try await storedParts().filter { wanted.contains($0.number) && isWanted($0) }
         var record = try assemble(numbers, from: parts)
-        record.headers = try headers(
-            open.headers.filter { $0 != Self.createOnly }, parts.map(\.record))
+        record.metadata = ObjectMetadata(
+            clientHeaders: open.metadata.clientHeaders, tags: open.metadata.tags)
+        record.metadata.checksum = try checksum(open.metadata.uploadChecksum, parts.map(\.record))
         // 3. Up to here, a refusal leaves the upload open, so that the client can try again.
         let seen = try await object.confirmCondition(condition)
         // 4. An abort would delete the chunks, so the upload must be closed before the object has them.

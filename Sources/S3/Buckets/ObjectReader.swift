@@ -150,10 +150,10 @@ package final class ObjectReader: ObjectSource {
     }
 
     /// Compares a whole object with its ETag, which is no digest of the bytes after a multipart upload.
-    package func verify(md5: [UInt8]) throws -> [ObjectHeader] {
+    package func verify(md5: [UInt8]) throws -> StoredChecksum? {
         guard length < record.size || record.etag.parts > 0 || record.etag.md5 == md5 else {
             throw BucketError(.failed, "the source of the copy does not match its ETag")
         }
-        return []
+        return nil
     }
 }

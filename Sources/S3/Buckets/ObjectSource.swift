@@ -10,8 +10,8 @@ package protocol ObjectSource: AnyObject {
     ///
     /// The source accounts for the memory of these bytes until the next call.
     func read(_ count: Int) async throws -> ByteBuffer
-    /// Throws unless the bytes were the intended ones, and returns their checksums as headers.
-    func verify(md5: [UInt8]) async throws -> [ObjectHeader]
+    /// Throws unless the bytes were the intended ones, and returns their checksum if they have one.
+    func verify(md5: [UInt8]) async throws -> StoredChecksum?
 }
 
 /// The end of a source that has been verified.
@@ -20,7 +20,7 @@ package protocol ObjectSource: AnyObject {
 struct LastChunk {
     let bytes: ByteBuffer
     let md5: [UInt8]
-    let checksums: [ObjectHeader]
+    let checksum: StoredChecksum?
 
     /// Verifies a source whose earlier chunks are in `digest`.
     init(
@@ -32,7 +32,7 @@ struct LastChunk {
             digest.update(bytes.readableBytesSpan)
         }
         md5 = digest.finish()
-        checksums = try await source.verify(md5: md5)
+        checksum = try await source.verify(md5: md5)
     }
 
     /// Reads and verifies a source that is no longer than a chunk.

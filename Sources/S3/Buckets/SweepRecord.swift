@@ -30,7 +30,9 @@ package struct SweepRecord: Sendable {
             if let stored { stored.modified } else { try await BucketLife(bucket).creationTime() }
     }
 
-    private subscript(name: String) -> String? { stored?.headers.first { $0.name == name }?.value }
+    private subscript(name: String) -> String? {
+        stored?.properties.first { $0.name == name }?.value
+    }
     /// When a sweep last finished, or else the bucket was created, in Unix milliseconds.
     private var finished: UInt64 { self[Self.sinceHeader].flatMap { UInt64($0) } ?? modified }
 
@@ -66,7 +68,7 @@ package struct SweepRecord: Sendable {
             else { return false }
         }
         var new = bucket.environment.newRecord(.runningSweep)
-        new.headers = headers(with: storedFinding, undeleted: undeleted)
+        new.properties = headers(with: storedFinding, undeleted: undeleted)
         return try await bucket.records.swap(RecordKey.sweep, from: stored, to: new)
     }
 
@@ -88,7 +90,7 @@ package struct SweepRecord: Sendable {
     private func replace(finding: SweepFinding?, undeleted: Range<Int>) async throws -> Bool {
         var new = bucket.environment.newRecord(stored?.kind ?? .finishedSweep)
         new.modified = modified
-        new.headers = headers(with: finding, undeleted: undeleted)
+        new.properties = headers(with: finding, undeleted: undeleted)
         return try await bucket.records.swap(RecordKey.sweep, from: stored, to: new)
     }
 
@@ -113,7 +115,7 @@ package struct SweepRecord: Sendable {
         for _ in 0..<Self.attempts where old.storedFinding == storedFinding {
             var new = bucket.environment.newRecord(.finishedSweep)
             let swept = min(max(position, old.undeleted.lowerBound), old.undeleted.upperBound)
-            new.headers = Self.headers(of: swept..<old.undeleted.upperBound)
+            new.properties = Self.headers(of: swept..<old.undeleted.upperBound)
             if try await bucket.records.swap(RecordKey.sweep, from: old.stored, to: new) {
                 return true
             }

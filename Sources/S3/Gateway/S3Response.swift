@@ -25,14 +25,14 @@ struct S3Response {
     static func stored(_ record: NameRecord) -> S3Response {
         S3Response(
             headers: [ObjectHeader("ETag", record.etag.quoted)]
-                + (record.checksum?.headers ?? []))
+                + (record.metadata.checksum?.headers ?? []))
     }
 
     static func copied(_ record: NameRecord, _ root: StaticString) -> S3Response {
         document(root) {
             $0.add("LastModified", time: record.modified)
             $0.add(record.etag)
-            record.checksum?.write(to: &$0)
+            record.metadata.checksum?.write(to: &$0)
         }
     }
 
@@ -48,8 +48,4 @@ struct S3Response {
         if error.status == 503 { response.headers.append(ObjectHeader("Retry-After", "1")) }
         return response
     }
-}
-
-extension ObjectHeader {
-    var isChecksum: Bool { name.hasPrefix(BodyChecksum.Algorithm.headerPrefix) }
 }

@@ -53,7 +53,7 @@ enum GatewayTargets {
             try? PresignedURL(verified: call).requireCover(of: operation, call)
         }
         _ = try? call.copySource()
-        _ = try? call.objectHeaders()
+        _ = try? call.metadata()
         let memory = TransferMemory.Share(
             of: TransferMemory(limit: 1000), for: Claimant(address: nil))
         _ = try? CheckedBody(Pieces([], step: 1), of: call, nil, limit: 100, in: memory)

@@ -223,7 +223,7 @@ final class ObjectRestorer: Sendable {
                 case nil where adds(key): wanted.append((record, nil))
                 case nil: left.absent += 1
                 case let current?
-                where current.etag == record.etag && current.headers == record.headers:
+                where current.etag == record.etag && current.metadata == record.metadata:
                     if checksData { same.append(current) }
                 case let current? where overwrites: wanted.append((record, current))
                 default: left.changed += 1

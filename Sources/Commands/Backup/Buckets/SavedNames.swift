@@ -23,7 +23,7 @@ struct SavedNames {
 
     /// Returns the documents that configure the bucket.
     func settings() throws -> [ObjectHeader] {
-        try volume.isLive(RecordKey.configuration) ? record(RecordKey.configuration).headers : []
+        try volume.isLive(RecordKey.configuration) ? record(RecordKey.configuration).properties : []
     }
 
     func objects(where isWanted: (NameRecord) -> Bool) throws -> Selection {

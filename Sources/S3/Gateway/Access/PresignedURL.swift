@@ -1,3 +1,4 @@
+import BucketMessages
 import HTTPServer
 
 /// What the verified signature of a URL covers; the URL's holder can choose everything else.
@@ -52,11 +53,11 @@ struct PresignedURL {
     ///
     /// A CRC does not count, because anybody can make another document with the same one.
     private func requireDigest(of call: S3Call) throws {
-        let checksum = try BodyChecksum.Algorithm(call)
+        let checksum = try ChecksumAlgorithm(call)
         let hasDigest =
             (coversMD5 && call["content-md5"] != nil)
             || call["x-amz-content-sha256"]?.utf8.count == 64
-            || [BodyChecksum.Algorithm.sha1, .sha256].contains {
+            || [ChecksumAlgorithm.sha1, .sha256].contains {
                 $0 == checksum && call[$0.header] != nil
             }
         guard call.http.hasBody, !hasDigest else { return }

@@ -1,84 +1,79 @@
+import BucketMessages
 import Bytes
 import CISAL
 import Digests
 import Platform
 
-/// Computes one of the checksums that a client can send in a header `x-amz-checksum-*`.
-struct BodyChecksum {
-    enum Algorithm: String, CaseIterable {
-        case crc32, crc32c, crc64nvme, sha1, sha256
-
-        static let headerPrefix = "x-amz-checksum-"
-
-        var header: String { Self.headerPrefix + rawValue }
-
-        var element: StaticString {
-            switch self {
-            case .crc32: "ChecksumCRC32"
-            case .crc32c: "ChecksumCRC32C"
-            case .crc64nvme: "ChecksumCRC64NVME"
-            case .sha1: "ChecksumSHA1"
-            case .sha256: "ChecksumSHA256"
-            }
-        }
-
-        /// The reversed polynomial of a CRC.
-        var polynomial: UInt64? {
-            switch self {
-            case .crc32: 0xedb8_8320
-            case .crc32c: 0x82f6_3b78
-            case .crc64nvme: 0x9a6c_9329_ac4b_c9b5
-            case .sha1, .sha256: nil
-            }
-        }
-
-        /// Returns the algorithm of the checksum in a request's headers or trailer, if it has one.
-        init?(_ call: S3Call) throws {
-            // Most requests have no checksum, and this test spares them the arrays below.
-            guard
-                call.headers.items.contains(where: { $0.name.hasPrefix(Self.headerPrefix) })
-                    || call["x-amz-trailer"] != nil
-            else { return nil }
-            let names =
-                (call.headers.items.map(\.name)
-                + (call["x-amz-trailer"]?.listItems ?? []).map { $0.lowercased() })
-                .filter { $0.hasPrefix(Self.headerPrefix) }.map {
-                    String($0.dropFirst(Self.headerPrefix.count))
-                }
-                .filter { !["algorithm", "mode", "type"].contains($0) }
-            guard let name = names.first else { return nil }
-            guard Set(names).count == 1 else {
-                throw S3Error(.invalidRequest, "a request can have one x-amz-checksum")
-            }
-            try self.init(named: name)
-        }
-
-        init(named name: String) throws {
-            guard let known = Self(rawValue: name.lowercased()) else {
-                throw S3Error.notImplemented("the checksum \(name.debugDescription)")
-            }
-            self = known
+extension ChecksumAlgorithm {
+    var element: StaticString {
+        switch self {
+        case .crc32: "ChecksumCRC32"
+        case .crc32c: "ChecksumCRC32C"
+        case .crc64nvme: "ChecksumCRC64NVME"
+        case .sha1: "ChecksumSHA1"
+        case .sha256: "ChecksumSHA256"
         }
     }
 
+    /// The reversed polynomial of a CRC.
+    var polynomial: UInt64? {
+        switch self {
+        case .crc32: 0xedb8_8320
+        case .crc32c: 0x82f6_3b78
+        case .crc64nvme: 0x9a6c_9329_ac4b_c9b5
+        case .sha1, .sha256: nil
+        }
+    }
+
+    /// Returns the algorithm of the checksum in a request's headers or trailer, if it has one.
+    init?(_ call: S3Call) throws {
+        // Most requests have no checksum, and this test spares them the arrays below.
+        guard
+            call.headers.items.contains(where: { $0.name.hasPrefix(Self.headerPrefix) })
+                || call["x-amz-trailer"] != nil
+        else { return nil }
+        let names =
+            (call.headers.items.map(\.name)
+            + (call["x-amz-trailer"]?.listItems ?? []).map { $0.lowercased() })
+            .filter { $0.hasPrefix(Self.headerPrefix) }.map {
+                String($0.dropFirst(Self.headerPrefix.count))
+            }
+            .filter { !["algorithm", "mode", "type"].contains($0) }
+        guard let name = names.first else { return nil }
+        guard Set(names).count == 1 else {
+            throw S3Error(.invalidRequest, "a request can have one x-amz-checksum")
+        }
+        try self.init(named: name)
+    }
+
+    init(named name: String) throws {
+        guard let known = Self(rawValue: name.lowercased()) else {
+            throw S3Error.notImplemented("the checksum \(name.debugDescription)")
+        }
+        self = known
+    }
+}
+
+/// Computes one of the checksums that a client can send in a header `x-amz-checksum-*`.
+struct BodyChecksum {
     /// The tables for computing CRC-64/NVME by "slicing-by-8"; Debian's ISA-L lacks this CRC.
     ///
     /// Entry `256 * n + byte` is the CRC register after that byte and `n` zero bytes, which takes
     /// `8 + 8 * n` shifts. The eight bytes of a word can thus be looked up independently.
     private static let table: [UInt64] = (0..<2048).map { (index: Int) in
         var crc = UInt64(index % 256)
-        let polynomial = Algorithm.crc64nvme.polynomial ?? 0
+        let polynomial = ChecksumAlgorithm.crc64nvme.polynomial ?? 0
         for _ in 0..<8 + index / 256 * 8 {
             crc = (crc >> 1) ^ (crc.isMultiple(of: 2) ? 0 : polynomial)
         }
         return crc
     }
 
-    let algorithm: Algorithm
+    let algorithm: ChecksumAlgorithm
     private let digest: RunningDigest?
     private var crc: UInt64 = 0
 
-    init(_ algorithm: Algorithm) {
+    init(_ algorithm: ChecksumAlgorithm) {
         self.algorithm = algorithm
         digest =
             algorithm == .sha1

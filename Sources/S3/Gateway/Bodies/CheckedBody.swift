@@ -40,7 +40,7 @@ final class CheckedBody: ObjectSource {
         let isCompletion = call.http.method == .post && !call.name.isEmpty && !(raw is FormBody)
         // The checksum in a completion is that of the object, and not of this body.
         guard !isCompletion else { return }
-        checksum = try BodyChecksum.Algorithm(call).map(BodyChecksum.init)
+        checksum = try ChecksumAlgorithm(call).map(BodyChecksum.init)
     }
 
     /// Takes the body of a request, whose `x-amz-content-sha256` says how it is framed and signed.
@@ -126,7 +126,7 @@ final class CheckedBody: ObjectSource {
         held = size
     }
 
-    func verify(md5: [UInt8]) async throws -> [ObjectHeader] {
+    func verify(md5: [UInt8]) async throws -> StoredChecksum? {
         guard lengths.contains(received) else { throw wrongLength(isLong: false) }
         guard pending.readableBytes == 0, try await raw.next() == nil else {
             throw wrongLength(isLong: true)
@@ -138,12 +138,13 @@ final class CheckedBody: ObjectSource {
         if let claimed = call["content-md5"], claimed != Base64.encode(md5) {
             throw S3Error(.badDigest, "the body does not match Content-MD5")
         }
-        guard let checksum else { return [] }
-        let header = ObjectHeader(checksum.algorithm.header, checksum.finish())
+        guard let checksum else { return nil }
+        let stored = StoredChecksum(checksum.algorithm, value: checksum.finish())
+        let header = stored.header
         guard header.value == call[header.name] ?? (raw as? ChunkedBody)?.trailer[header.name]
         else {
             throw S3Error(.badDigest, "the body does not match \(header.name)")
         }
-        return [header]
+        return stored
     }
 }

@@ -26,5 +26,5 @@ final class CopySource: ObjectSource {
         return try await reader.read(count)
     }
 
-    func verify(md5: [UInt8]) throws -> [ObjectHeader] { try reader.verify(md5: md5) }
+    func verify(md5: [UInt8]) throws -> StoredChecksum? { try reader.verify(md5: md5) }
 }

@@ -2,19 +2,13 @@ import BucketMessages
 import Buckets
 import Bytes
 
-/// The checksum in the headers of an object or part; that of its parts' checksums ends in their number.
-struct StoredChecksum {
-    let algorithm: BodyChecksum.Algorithm
-    let value: String
-
+extension StoredChecksum {
     /// Base64 has no hyphen, so one shows the number of parts.
     private var type: String {
         value.contains("-") ? UploadChecksum.composite : UploadChecksum.full
     }
 
-    var headers: [ObjectHeader] {
-        [ObjectHeader(algorithm.header, value), ObjectHeader(UploadChecksum.typeHeader, type)]
-    }
+    var headers: [ObjectHeader] { [header, ObjectHeader(UploadChecksum.typeHeader, type)] }
 
     func write(to xml: inout XMLWriter) {
         xml.add(algorithm.element, value)
@@ -22,21 +16,9 @@ struct StoredChecksum {
     }
 }
 
-extension NameRecord {
-    /// The record's checksum; it has at most one.
-    var checksum: StoredChecksum? {
-        guard let header = headers.first(where: \.isChecksum),
-            let algorithm = BodyChecksum.Algorithm.allCases.first(where: {
-                header.name.hasSuffix($0.rawValue)
-            })
-        else { return nil }
-        return StoredChecksum(algorithm: algorithm, value: header.value)
-    }
-}
-
 extension ObjectSource {
     /// Returns a source that computes a checksum for content that came without one.
-    func adding(_ algorithm: BodyChecksum.Algorithm?) -> any ObjectSource {
+    func adding(_ algorithm: ChecksumAlgorithm?) -> any ObjectSource {
         if let algorithm { SummingSource(self, BodyChecksum(algorithm)) } else { self }
     }
 }
@@ -59,8 +41,8 @@ private final class SummingSource: ObjectSource {
         return bytes
     }
 
-    func verify(md5: [UInt8]) async throws -> [ObjectHeader] {
+    func verify(md5: [UInt8]) async throws -> StoredChecksum? {
         _ = try await source.verify(md5: md5)
-        return [ObjectHeader(checksum.algorithm.header, checksum.finish())]
+        return StoredChecksum(checksum.algorithm, value: checksum.finish())
     }
 }

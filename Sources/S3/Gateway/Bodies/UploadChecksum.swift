@@ -2,22 +2,14 @@ import BucketMessages
 import Bytes
 import Digests
 
-/// How the checksum of an upload follows from those of its parts.
-///
-/// A *composite* checksum is that of the parts' checksums, followed by their number. A *full* one is
-/// that of the object's bytes, which only CRCs can get from the parts' without reading them.
-struct UploadChecksum {
-    static let algorithmHeader = "x-amz-checksum-algorithm"
-    static let typeHeader = "x-amz-checksum-type"
+extension UploadChecksum {
     static let composite = "COMPOSITE"
     static let full = "FULL_OBJECT"
 
-    let algorithm: BodyChecksum.Algorithm
-    let type: String
-
+    /// Checks what a request states, and returns `nil` if that names no algorithm.
     init?(algorithm name: String?, type: String?) throws {
         guard let name, !name.isEmpty else { return nil }
-        algorithm = try BodyChecksum.Algorithm(named: name)
+        let algorithm = try ChecksumAlgorithm(named: name)
         // The first type is S3's default.
         let types =
             switch algorithm {
@@ -25,7 +17,7 @@ struct UploadChecksum {
             case .crc64nvme: [Self.full]
             case .sha1, .sha256: [Self.composite]
             }
-        self.type = type?.uppercased() ?? types[0]
+        self.init(algorithm, type: type?.uppercased() ?? types[0])
         guard types.contains(self.type) else {
             throw S3Error(
                 .invalidRequest,
@@ -33,25 +25,11 @@ struct UploadChecksum {
         }
     }
 
-    /// Reads the ``headers`` that were stored with an upload.
-    init?(stored: [ObjectHeader]) throws {
-        try self.init(
-            algorithm: stored.first { $0.name == Self.algorithmHeader }?.value,
-            type: stored.first { $0.name == Self.typeHeader }?.value)
-    }
-
-    var headers: [ObjectHeader] {
-        [
-            ObjectHeader(Self.algorithmHeader, algorithm.rawValue.uppercased()),
-            ObjectHeader(Self.typeHeader, type),
-        ]
-    }
-
     /// Returns the object's checksum, or throws if the completion states another.
-    func combine(_ parts: [NameRecord], for call: S3Call) throws -> ObjectHeader {
+    func combine(_ parts: [NameRecord], for call: S3Call) throws -> StoredChecksum {
         var sum = BodyChecksum(algorithm)
         for part in parts {
-            guard let own = part.checksum, own.algorithm == algorithm,
+            guard let own = part.metadata.checksum, own.algorithm == algorithm,
                 let bytes = Base64.decode(own.value)
             else {
                 throw S3Error(
@@ -67,13 +45,13 @@ struct UploadChecksum {
         let bare = sum.finish()
         let value = type == Self.full ? bare : "\(bare)-\(parts.count)"
         // The completion may state the algorithm, the type and the value, or leave each out.
-        guard try [nil, algorithm].contains(BodyChecksum.Algorithm(call)),
+        guard try [nil, algorithm].contains(ChecksumAlgorithm(call)),
             [nil, type].contains(call[Self.typeHeader]?.uppercased()),
             [nil, bare, value].contains(call[algorithm.header])
         else {
             throw S3Error(
                 .badDigest, "the parts have the \(algorithm) \(value), of the type \(type)")
         }
-        return ObjectHeader(algorithm.header, value)
+        return StoredChecksum(algorithm, value: value)
     }
 }

@@ -14,9 +14,9 @@ struct ListedMetadata: Sendable {
 
     init(of record: NameRecord, showsHeaders: Bool, showsTags: Bool) {
         summary = ListedName.Summary(record)
-        if showsTags { tags = record.headers.first(where: \.isTagSet)?.value }
+        if showsTags { tags = record.metadata.tags }
         guard showsHeaders else { return }
-        let stored = record.headers.filter { !$0.isChecksum && !$0.isTagSet }
+        let stored = record.metadata.clientHeaders
         let hasType = stored.contains { $0.name == "content-type" }
         headers = stored + (hasType ? [] : [ObjectHeader("content-type", ReadCall.defaultType)])
     }

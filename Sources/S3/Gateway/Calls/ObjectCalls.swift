@@ -10,7 +10,7 @@ struct ObjectCalls {
 
     private var call: S3Call { context.call }
 
-    /// Serves PutObject and CopyObject; ``BucketObject/put(_:headers:isUnconditional:if:)`` has the steps.
+    /// Serves PutObject and CopyObject; ``BucketObject/put(_:metadata:isUnconditional:if:)`` has the steps.
     func put() async throws -> S3Response {
         let isCopy = call["x-amz-copy-source"] != nil
         let conditions = try Conditions(ofChange: call)
@@ -18,7 +18,7 @@ struct ObjectCalls {
             isCopy
             ? try await copy(if: conditions)
             : try await object.put(
-                context.content(), headers: call.objectHeaders(),
+                context.content(), metadata: call.metadata(),
                 isUnconditional: conditions.isEmpty, if: conditions.require)
         var response: S3Response = isCopy ? .copied(record, "CopyObjectResult") : .stored(record)
         await context.announceExpiry(of: record, in: object.bucket, to: &response)
@@ -34,35 +34,35 @@ struct ObjectCalls {
     }
 
     private func copy(if conditions: Conditions) async throws -> NameRecord {
-        let metadata = try replaces("x-amz-metadata-directive") ? call.metadata() : nil
-        let tags = try replaces("x-amz-tagging-directive") ? call.tags() : nil
+        let headers = try replaces("x-amz-metadata-directive") ? call.clientHeaders() : nil
+        let replacesTags = try replaces("x-amz-tagging-directive")
+        let tags = replacesTags ? try call.tags() : nil
         // The copy computes its own checksum, because that of a multipart source would not fit it.
-        func headers(_ source: NameRecord) -> [ObjectHeader] {
-            (metadata ?? source.headers.filter { !$0.isChecksum && !$0.isTagSet })
-                + (tags ?? source.headers.filter(\.isTagSet))
+        func metadata(_ source: NameRecord) -> ObjectMetadata {
+            ObjectMetadata(
+                clientHeaders: headers ?? source.metadata.clientHeaders,
+                tags: replacesTags ? tags : source.metadata.tags)
         }
         let algorithm = try call[UploadChecksum.algorithmHeader].map(
-            BodyChecksum.Algorithm.init(named:))
+            ChecksumAlgorithm.init(named:))
         let isOntoItself =
             try call.copySource().map { $0 == (object.bucket.name, object.name) } == true
         if isOntoItself { try context.identity.require(.write, object.bucket.name, object.name) }
         // A copy onto itself changes only the headers, unless a new checksum needs the bytes.
         if !isOntoItself || algorithm != nil, let source = try await context.copySource() {
             return try await object.put(
-                source.adding(algorithm ?? source.record.checksum?.algorithm),
-                headers: headers(source.record)
+                source.adding(algorithm ?? source.record.metadata.checksum?.algorithm),
+                metadata: metadata(source.record)
             ) {
                 try context.requireClient()
                 try conditions.require($0)
             }
         }
-        guard metadata != nil || tags != nil || call["x-amz-storage-class"] != nil else {
+        guard headers != nil || replacesTags || call["x-amz-storage-class"] != nil else {
             throw S3Error(.invalidRequest, "a copy onto itself must replace the object's metadata")
         }
         let sourceConditions = try Conditions(ofSource: call)
-        return try await object.setHeaders {
-            $0.headers.filter(\.isChecksum) + headers($0)
-        } if: {
+        return try await object.setMetadata(metadata) {
             try sourceConditions.require($0)
             try conditions.require($0)
         }
@@ -75,7 +75,7 @@ struct ObjectCalls {
 
     /// Stores the file of a form, and answers as its fields ask.
     func post() async throws -> S3Response {
-        let record = try await object.put(context.content(), headers: call.objectHeaders()) { _ in }
+        let record = try await object.put(context.content(), metadata: call.metadata()) { _ in }
         var response = call["success_action_status"] == "200" ? S3Response() : .noContent
         var location = context.location
         if let target = call["success_action_redirect"] ?? call["redirect"],

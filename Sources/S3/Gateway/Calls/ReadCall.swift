@@ -147,20 +147,20 @@ struct ReadCall {
     /// Returns the response's headers; the stored checksum describes only a whole object.
     private func headers(of record: NameRecord, isWhole: Bool) throws -> [ObjectHeader] {
         var headers: [ObjectHeader] = []
-        headers.reserveCapacity(record.headers.count + 6)
-        for header in record.headers where !header.isChecksum {
-            guard header.isTagSet else {
-                headers.append(header)
-                continue
-            }
-            guard context.identity.mayReadTags(object.bucket.name, object.name) else { continue }
+        headers.reserveCapacity(record.metadata.clientHeaders.count + 8)
+        headers += record.metadata.clientHeaders
+        if let tags = record.metadata.tags,
+            context.identity.mayReadTags(object.bucket.name, object.name)
+        {
             // By this extension of MinIO's, `mc mirror --preserve` gets the tags that it copies.
-            if call["x-amz-tagging-directive"] == "ACCESS" { headers.append(header) }
-            let count = header.value.split(separator: "&").count
+            if call["x-amz-tagging-directive"] == "ACCESS" {
+                headers.append(ObjectHeader(ObjectMetadata.tagsHeader, tags))
+            }
+            let count = tags.split(separator: "&").count
             headers.append(ObjectHeader("x-amz-tagging-count", "\(count)"))
         }
         if isWhole, call["x-amz-checksum-mode"]?.uppercased() == "ENABLED" {
-            headers += record.checksum?.headers ?? []
+            headers += record.metadata.checksum?.headers ?? []
         }
         for name in S3Call.contentHeaders where !call.query.items.isEmpty {
             guard let value = call.query["response-\(name)"] else { continue }

@@ -9,22 +9,17 @@ struct TagCalls {
     let object: BucketObject
 
     func get() async throws -> S3Response {
-        let stored = try await object.head().headers.first(where: \.isTagSet)
-        return .xml(try TagSet(encoded: stored?.value ?? "").document)
+        .xml(try TagSet(encoded: await object.head().metadata.tags ?? "").document)
     }
 
     func put() async throws -> S3Response {
         let document = try await context.body(limit: Self.documentLimit)
-        try await store(TagSet(document: document, limit: TagSet.objectLimit).headers)
+        try await object.setTags(TagSet(document: document, limit: TagSet.objectLimit).stored)
         return S3Response()
     }
 
     func delete() async throws -> S3Response {
-        try await store([])
+        try await object.setTags(nil)
         return .noContent
-    }
-
-    private func store(_ tags: [ObjectHeader]) async throws {
-        try await object.annotate { $0.filter { !$0.isTagSet } + tags }
     }
 }

@@ -54,8 +54,10 @@ enum Thumbnail {
             description.etag = ETag(md5: HashFunction.md5.digest(image.bytes.readableBytesSpan))
             description.extents = [Extent(first: file, chunkBits: 0)]
             description.extents[0].size = UInt32(image.bytes.readableBytes)
-            description.headers.removeAll { $0.isChecksum || $0.name == "content-type" }
-            description.headers.append(ObjectHeader("content-type", format.mediaType))
+            description.metadata.checksum = nil
+            description.metadata.clientHeaders =
+                record.metadata.clientHeaders.filter { $0.name != "content-type" }
+                + [ObjectHeader("content-type", format.mediaType)]
             self = .made(description, image.bytes)
         case .unchanged: self = .asStored(isTemporary: false)
         case .failed(let failure): self = .asStored(isTemporary: failure.isTransient)

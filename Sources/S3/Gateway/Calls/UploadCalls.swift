@@ -27,20 +27,19 @@ struct UploadCalls {
         }
     }
 
-    /// Serves CreateMultipartUpload, and stores the kind of checksum with the upload's headers.
+    /// Serves CreateMultipartUpload, and stores the kind of checksum with the upload's metadata.
     func begin() async throws -> S3Response {
-        let checksum =
-            try UploadChecksum(
-                algorithm: call[UploadChecksum.algorithmHeader],
-                type: call[UploadChecksum.typeHeader])?.headers ?? []
+        let checksum = try UploadChecksum(
+            algorithm: call[UploadChecksum.algorithmHeader], type: call[UploadChecksum.typeHeader])
         // MinIO's Go library states the conditions of an upload in parts only here.
         if case let conditions = try Conditions(ofChange: call), !conditions.isEmpty {
             try conditions.require(await object.find())
         }
-        let upload = try await MultipartUpload.begin(
-            object, headers: call.objectHeaders() + checksum)
+        var metadata = try call.metadata()
+        metadata.uploadChecksum = checksum
+        let upload = try await MultipartUpload.begin(object, metadata: metadata)
         var response = response("InitiateMultipartUploadResult") { $0.add("UploadId", upload.id) }
-        response.headers += checksum
+        response.headers += checksum?.headers ?? []
         return response
     }
 
@@ -50,14 +49,14 @@ struct UploadCalls {
         guard let number = try call.number("partNumber", in: MultipartUpload.partNumbers) else {
             throw S3Error(.invalidArgument, "a part needs its partNumber")
         }
-        let algorithm = try await UploadChecksum(stored: upload.headers())?.algorithm
+        let algorithm = try await upload.checksum()?.algorithm
         if let source = try await context.copySource(allowsRange: true) {
             return .copied(
                 try await upload.put(part: number, source.adding(algorithm)), "CopyPartResult")
         }
         // The completion needs the upload's kind of checksum from every part. If the client sends
         // none, or another, the gateway verifies what it sends and computes the missing one.
-        let missing = try BodyChecksum.Algorithm(call) == algorithm ? nil : algorithm
+        let missing = try ChecksumAlgorithm(call) == algorithm ? nil : algorithm
         return .stored(try await upload.put(part: number, context.content().adding(missing)))
     }
 
@@ -66,7 +65,7 @@ struct UploadCalls {
         let marker = try call.number("part-number-marker") ?? 0
         let limit = min(ListQuery.pageLimit, try call.number("max-parts") ?? .max)
         let parts = try await upload.parts().filter { $0.number > marker }
-        let checksum = try await UploadChecksum(stored: upload.headers())
+        let checksum = try await upload.checksum()
         return response("ListPartsResult") { xml in
             xml.add("ChecksumAlgorithm", checksum?.algorithm.rawValue.uppercased())
             xml.add("ChecksumType", checksum?.type)
@@ -84,7 +83,9 @@ struct UploadCalls {
                     xml.add("LastModified", time: record.modified)
                     xml.add(record.etag)
                     xml.add("Size", record.size)
-                    if let sum = record.checksum { xml.add(sum.algorithm.element, sum.value) }
+                    if let sum = record.metadata.checksum {
+                        xml.add(sum.algorithm.element, sum.value)
+                    }
                 }
             }
         }
@@ -100,7 +101,7 @@ struct UploadCalls {
         // The client would take a checksum for verified that the gateway cannot compute.
         for field in listed.lazy.flatMap(\.children)
         where field.name.hasPrefix("Checksum") && !field.bytes.isEmpty {
-            _ = try BodyChecksum.Algorithm(named: String(field.name.dropFirst("Checksum".count)))
+            _ = try ChecksumAlgorithm(named: String(field.name.dropFirst("Checksum".count)))
         }
         let numbers = listed.compactMap { $0["PartNumber"].flatMap { Int($0) } }
         guard !listed.isEmpty, numbers.count == listed.count else {
@@ -115,8 +116,8 @@ struct UploadCalls {
                 part.record.etag.isNamed(by: (entry["ETag"] ?? "")[...])
             else { return false }
             // Every checksum that the entry states must be the part's; an empty element states none.
-            let stored = part.record.checksum
-            return BodyChecksum.Algorithm.allCases.allSatisfy { algorithm in
+            let stored = part.record.metadata.checksum
+            return ChecksumAlgorithm.allCases.allSatisfy { algorithm in
                 guard let stated = entry["\(algorithm.element)"], !stated.isEmpty else {
                     return true
                 }
@@ -125,7 +126,7 @@ struct UploadCalls {
         }
         context.keepAlive()
         let record = try await upload.complete(
-            numbers, isWanted: isWanted, headers: headers, if: Conditions(ofChange: call).require)
+            numbers, isWanted: isWanted, checksum: checksum, if: Conditions(ofChange: call).require)
         // A repeated completion finds the object, which another request may have made of other parts.
         guard record.upload != upload.id || record.etag == Self.etag(ofParts: listed) else {
             throw MultipartUpload.absence
@@ -133,7 +134,7 @@ struct UploadCalls {
         var response = response("CompleteMultipartUploadResult") {
             $0.add("Location", context.location)
             $0.add(record.etag)
-            record.checksum?.write(to: &$0)
+            record.metadata.checksum?.write(to: &$0)
         }
         await context.announceExpiry(of: record, in: object.bucket, to: &response)
         return response
@@ -148,8 +149,10 @@ struct UploadCalls {
         return ETag(md5: HashFunction.md5.digest(digests), parts: UInt16(clamping: listed.count))
     }
 
-    /// Returns the headers of a completed object, unless its size or checksum is not the announced one.
-    private func headers(_ stored: [ObjectHeader], _ parts: [NameRecord]) throws -> [ObjectHeader] {
+    /// Returns the checksum of a completed object, unless that or its size is not the announced one.
+    private func checksum(_ stored: UploadChecksum?, _ parts: [NameRecord]) throws
+        -> StoredChecksum?
+    {
         // This is the last step at which the upload can stay open for another attempt.
         try context.requireClient()
         let size = parts.reduce(0) { $0 + $1.size }
@@ -158,13 +161,12 @@ struct UploadCalls {
                 .invalidRequest, "x-amz-mp-object-size differs from the \(size) bytes of the parts")
         }
         // A checksum that only the completion states is verified too, from those that the parts came with.
-        guard
-            let checksum = try UploadChecksum(stored: stored)
-                ?? UploadChecksum(
-                    algorithm: BodyChecksum.Algorithm(call)?.rawValue,
-                    type: call[UploadChecksum.typeHeader])
-        else { return stored }
-        return [try checksum.combine(parts, for: call)] + stored.filter { !$0.isChecksum }
+        let kind =
+            try stored
+            ?? UploadChecksum(
+                algorithm: ChecksumAlgorithm(call)?.rawValue,
+                type: call[UploadChecksum.typeHeader])
+        return try kind?.combine(parts, for: call)
     }
 
     func abort() async throws -> S3Response {

@@ -1,3 +1,4 @@
+import BucketMessages
 import HTTPServer
 
 /// Refuses the headers and parameters that the gateway would otherwise ignore, although they change
@@ -59,9 +60,9 @@ enum Features {
         try checkHeaders(operation, call)
         try checkConditions(operation, call)
         try checkParameters(operation, call)
-        _ = try BodyChecksum.Algorithm(call)
+        _ = try ChecksumAlgorithm(call)
         if let name = call.stated(UploadChecksum.algorithmHeader) {
-            _ = try BodyChecksum.Algorithm(named: name)
+            _ = try ChecksumAlgorithm(named: name)
         }
     }
 

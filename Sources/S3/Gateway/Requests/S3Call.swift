@@ -120,7 +120,7 @@ final class S3Call {
         for (name, value) in form.items {
             if name == "tagging", !value.isEmpty {
                 let tags = try TagSet(document: Array(value.utf8), limit: TagSet.objectLimit)
-                headers.add(TagSet.header, tags.encoded)
+                headers.add(ObjectMetadata.tagsHeader, tags.encoded)
             } else {
                 headers.add(name == "acl" ? "x-amz-acl" : name, value)
             }
@@ -218,15 +218,17 @@ final class S3Call {
         return (bucket, try objectKey(name))
     }
 
-    /// Returns the headers to store with a new object.
-    func objectHeaders() throws -> [ObjectHeader] { try metadata() + tags() }
+    /// Returns the metadata to store with a new object.
+    func metadata() throws -> ObjectMetadata {
+        try ObjectMetadata(clientHeaders: clientHeaders(), tags: tags())
+    }
 
-    func tags() throws -> [ObjectHeader] {
-        try self[TagSet.header].map { try TagSet(encoded: $0).headers } ?? []
+    func tags() throws -> String? {
+        try self[ObjectMetadata.tagsHeader].flatMap { try TagSet(encoded: $0).stored }
     }
 
     /// Returns the user's metadata and the standard headers.
-    func metadata() throws -> [ObjectHeader] {
+    func clientHeaders() throws -> [ObjectHeader] {
         var stored = headers.items.filter { $0.name.hasPrefix(Self.metadataPrefix) }
         // The limit on metadata counts names without their prefix, and that on all headers with it.
         func size(omitting omitted: Int) -> Int {

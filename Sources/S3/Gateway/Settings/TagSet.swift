@@ -6,8 +6,6 @@ import S3Client
 
 /// The tags of an object or bucket, which are stored and returned, but decide nothing.
 struct TagSet {
-    /// The header of an upload, under which an object's record also keeps its tags.
-    static let header = "x-amz-tagging"
     static let objectLimit = 10
     static let bucketLimit = 50
     private static let keyLimit = 128
@@ -40,11 +38,11 @@ struct TagSet {
         self.tags = tags.sorted { $0.name.utf8.lexicographicallyPrecedes($1.name.utf8) }
     }
 
-    /// Reads the text of ``header``, such as `owner=shop&year=2026`.
+    /// Reads the text of a header or record, such as `owner=shop&year=2026`.
     init(encoded text: String) throws {
         let query = Query(parsing: text)
         guard query.malformed.isEmpty else {
-            throw S3Error(.invalidTag, "\(Self.header) must be percent-encoded UTF-8")
+            throw S3Error(.invalidTag, "\(ObjectMetadata.tagsHeader) must be percent-encoded UTF-8")
         }
         try self.init(query.items, limit: Self.objectLimit)
     }
@@ -75,7 +73,7 @@ struct TagSet {
     }
 
     /// What an object's record keeps.
-    var headers: [ObjectHeader] { isEmpty ? [] : [ObjectHeader(Self.header, encoded)] }
+    var stored: String? { isEmpty ? nil : encoded }
 
     var document: ByteBuffer {
         XMLWriter.document("Tagging") { xml in
@@ -89,8 +87,4 @@ struct TagSet {
             }
         }
     }
-}
-
-extension ObjectHeader {
-    var isTagSet: Bool { name == TagSet.header }
 }

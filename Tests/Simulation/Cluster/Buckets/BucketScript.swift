@@ -109,7 +109,9 @@ final class BucketScript: @unchecked Sendable {
     func beginUpload(of name: [UInt8]) throws -> UploadID {
         let bucket = client().bucket
         return try world.finish {
-            try await MultipartUpload.begin(BucketObject(name, in: bucket), headers: []).id
+            try await MultipartUpload.begin(
+                BucketObject(name, in: bucket), metadata: ObjectMetadata()
+            ).id
         }
     }
 

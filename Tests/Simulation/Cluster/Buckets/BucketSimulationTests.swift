@@ -80,7 +80,8 @@ private let content = Array("part".utf8)
             try run.perform { client in
                 for number in 0..<200 {
                     _ = try await BucketObject(Array("\(number)".utf8), in: client.bucket).put(
-                        MemorySource([1, 2, 3] + repeatElement(0, count: 29)), headers: []
+                        MemorySource([1, 2, 3] + repeatElement(0, count: 29)),
+                        metadata: ObjectMetadata()
                     ) { _ in }
                 }
             }

@@ -63,7 +63,7 @@ final class BucketTraffic: @unchecked Sendable {
 
     private func upload(_ name: [UInt8], in bucket: BucketName) async throws {
         let id = try await MultipartUpload.begin(
-            BucketObject(name, in: client(bucket).bucket), headers: []
+            BucketObject(name, in: client(bucket).bucket), metadata: ObjectMetadata()
         ).id
         let parts = (0..<world.pick(1...2)).map { _ in client(bucket).newBytes() }
         @Sendable func put(_ index: Int) async throws {

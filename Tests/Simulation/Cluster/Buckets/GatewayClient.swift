@@ -99,7 +99,8 @@ struct GatewayClient: Sendable {
             to: register(content, as: ETag(md5: HashFunction.md5.digest(content)))
         ) {
             _ = try await BucketObject(name, in: bucket).put(
-                MemorySource(content), headers: [], isUnconditional: expected == nil, if: $0)
+                MemorySource(content), metadata: ObjectMetadata(), isUnconditional: expected == nil,
+                if: $0)
         }
     }
 
@@ -124,7 +125,7 @@ struct GatewayClient: Sendable {
     func copy(_ name: [UInt8], from source: [UInt8]) async throws {
         let object = BucketObject(name, in: bucket)
         guard name != source else {
-            _ = try await object.setHeaders({ _ in [] }, if: { _ in })
+            _ = try await object.setMetadata({ _ in ObjectMetadata() }, if: { _ in })
             return
         }
         let reader = try await BucketObject(source, in: bucket).get { 0..<$0.size }
@@ -132,7 +133,7 @@ struct GatewayClient: Sendable {
         try await change(
             name, from: nil, to: register(content, as: ETag(md5: HashFunction.md5.digest(content)))
         ) {
-            _ = try await object.put(reader, headers: [], if: $0)
+            _ = try await object.put(reader, metadata: ObjectMetadata(), if: $0)
         }
     }
 
@@ -268,7 +269,7 @@ final class MemorySource: ObjectSource {
     }
 
     func read(_ count: Int) -> ByteBuffer { bytes.readSlice(length: count) ?? ByteBuffer() }
-    func verify(md5: [UInt8]) -> [ObjectHeader] { [] }
+    func verify(md5: [UInt8]) -> StoredChecksum? { nil }
 }
 
 extension World {

@@ -179,7 +179,7 @@ private let masters = Array(Network.firstMaster..<Network.nodes)
             let large = [UInt8](repeating: 1, count: 32 * (Sweep.harmlessCount + 20))
             try run.perform {
                 _ = try await BucketObject(name, in: $0.bucket).put(
-                    MemorySource(large), headers: []
+                    MemorySource(large), metadata: ObjectMetadata()
                 ) { _ in }
             }
             try run.perform { client in

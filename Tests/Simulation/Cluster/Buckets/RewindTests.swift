@@ -126,8 +126,9 @@ private let data: VolumeID = 2
             let time = try run.moment()
             try run.put(name)
             try run.perform {
-                _ = try await BucketObject(other, in: $0.bucket).setHeaders(
-                    { _ in [ObjectHeader("content-type", "junk")] }, if: { _ in })
+                _ = try await BucketObject(other, in: $0.bucket).setMetadata(
+                    { _ in ObjectMetadata(clientHeaders: [ObjectHeader("content-type", "junk")]) },
+                    if: { _ in })
             }
             try run.expect(run.reach() < time)
             try run.vacuum(data)
@@ -138,7 +139,7 @@ private let data: VolumeID = 2
             let record = try run.world.finish {
                 try await BucketObject(other, in: run.client().bucket).head()
             }
-            try run.expect(record.headers.isEmpty)
+            try run.expect(record.metadata == ObjectMetadata())
         }
     }
 

@@ -38,7 +38,7 @@ private let large = (0..<400).map { UInt8(truncatingIfNeeded: $0 * 7) }
         BucketScript.play { run in
             let put = try run.start { client in
                 _ = try await BucketObject(name, in: client.bucket).put(
-                    BrokenSource(after: 7), headers: []
+                    BrokenSource(after: 7), metadata: ObjectMetadata()
                 ) { _ in }
             }
             try run.expect(put, toEndAs: .tooSlow)
@@ -199,5 +199,5 @@ private final class BrokenSource: ObjectSource {
         return ByteBuffer(bytes: large.prefix(count))
     }
 
-    func verify(md5: [UInt8]) -> [ObjectHeader] { [] }
+    func verify(md5: [UInt8]) -> StoredChecksum? { nil }
 }

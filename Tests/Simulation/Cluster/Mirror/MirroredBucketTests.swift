@@ -200,7 +200,7 @@ extension MirrorGateways {
     fileprivate func beginUpload(of name: [UInt8], on site: SimulatedSite) throws -> UploadID {
         try perform(on: site) {
             let upload = try await MultipartUpload.begin(
-                BucketObject(name, in: $0.bucket), headers: [])
+                BucketObject(name, in: $0.bucket), metadata: ObjectMetadata())
             _ = try await upload.put(part: 1, MemorySource(part))
             return upload.id
         }
