@@ -34,7 +34,7 @@ package struct HostRequest: Sendable {
         /// Reads past changes; the reply's bytes are a ``HistoryPage``.
         case scanHistory(HistoryQuery)
         /// Reads the records at the offsets that a history has named, in that history's file.
-        case readVersions(at: [UInt64], file: UInt64)
+        case readPast(at: [UInt64], file: UInt64)
 
         /// Whether a second delivery is harmless; a second change would be taken for refused.
         package var isRepeatable: Bool {
@@ -48,7 +48,7 @@ package struct HostRequest: Sendable {
         package var isForNames: Bool {
             switch self {
             case .read, .readOlder, .change, .scan, .scanDeleted, .scanDamaged, .discard, .list,
-                .scanHistory, .readVersions, .remove:
+                .scanHistory, .readPast, .remove:
                 true
             case .writeFile, .readFile, .deleteFiles, .listFiles, .findMissing, .findDropped: false
             }
@@ -113,7 +113,7 @@ extension HostRequest: FieldCodable {
         case discard = 13
         case findDropped = 14
         case scanHistory = 15
-        case readVersions = 16
+        case readPast = 16
         case remove = 17
     }
 
@@ -152,8 +152,8 @@ extension HostRequest: FieldCodable {
         case .findMissing(let keys): begin(.findMissing, keys)
         case .findDropped(let keys): begin(.findDropped, keys)
         case .scanHistory(let query): begin(.scanHistory, query)
-        case .readVersions(let offsets, let file):
-            begin(.readVersions, offsets)
+        case .readPast(let offsets, let file):
+            begin(.readPast, offsets)
             buffer.put(file)
         case .readOlder(let key, let seconds):
             begin(.readOlder, key)
@@ -197,7 +197,7 @@ extension HostRequest: FieldCodable {
         case .discard: operation = try .discard(buffer.take())
         case .findDropped: operation = try .findDropped(buffer.take())
         case .scanHistory: operation = try .scanHistory(buffer.take())
-        case .readVersions: operation = try .readVersions(at: buffer.take(), file: buffer.take())
+        case .readPast: operation = try .readPast(at: buffer.take(), file: buffer.take())
         }
     }
 }

@@ -44,7 +44,7 @@ package struct ListedName: Sendable, FieldCodable {
         package let upload: UploadID?
 
         package init(_ record: NameRecord) {
-            size = record.size
+            size = record.contentSize
             modified = record.modified
             etag = record.etag
             upload = record.kind == .openUpload ? record.upload : nil

@@ -36,6 +36,7 @@ package struct NameRecord: Sendable, Equatable {
     package var metadata = ObjectMetadata()
     /// The named texts in a record of the bucket itself: its configuration, or a sweep's findings.
     package var properties: [ObjectHeader] = []
+    /// The chunks of the content, in its order.
     package var extents: [Extent] = []
     /// The extents of a part's earlier versions, which a completion may have read.
     package var replaced: [Extent] = []
@@ -46,8 +47,12 @@ package struct NameRecord: Sendable, Equatable {
         self.modified = modified
     }
 
-    package var size: UInt64 { extents.reduce(0) { $0 + UInt64($1.size) } }
-    package var allExtents: [Extent] { extents + replaced }
+    /// The number of bytes that a client gets.
+    package var contentSize: UInt64 { storedSize }
+    /// The number of bytes in the ``extents``.
+    package var storedSize: UInt64 { extents.reduce(0) { $0 + UInt64($1.size) } }
+    /// All chunks that have to stay while this record does, and that go with it.
+    package var ownedChunks: [Extent] { replaced.isEmpty ? extents : extents + replaced }
 
     /// The tag that marks this record as a check's repair, which is no change by a client.
     ///
@@ -116,6 +121,10 @@ package struct Extent: Sendable, Hashable, FieldCodable {
 
     package var keys: Range<NeedleKey> {
         first.key..<first.key + (UInt64(size) + chunkSize - 1) / chunkSize
+    }
+
+    package var chunks: [FileID] {
+        keys.map { FileID(volume: first.volume, key: $0, cookie: first.cookie) }
     }
 
     package func encode(to buffer: inout ByteBuffer) {

@@ -82,8 +82,8 @@ package final class BucketHost: Sendable {
 
     private func reply(with record: NameRecord, to request: HostRequest) -> HostReply {
         var reply = HostReply()
-        if request.anticipates, let content = cachedContent(of: record, in: request.bucket) {
-            reply.bytes = content
+        if request.anticipates, let chunk = cachedChunk(of: record, in: request.bucket) {
+            reply.bytes = chunk
         }
         reply.records = [record]
         return reply
@@ -165,9 +165,9 @@ package final class BucketHost: Sendable {
                 [history = try history(of: volume), environment] in
                 try history.page(query, now: environment.wallClock).encoded
             }
-        case .readVersions(let offsets, let file):
+        case .readPast(let offsets, let file):
             return try await environment.run(in: volume) { [history = try history(of: volume)] in
-                try history.versions(at: offsets, of: file)
+                try history.pastRecords(at: offsets, of: file)
             }
         }
         return reply
@@ -311,10 +311,10 @@ package final class BucketHost: Sendable {
         confirmed.withLock { _ = $0.insert(volume.id) }
     }
 
-    /// Returns the bytes of a small object, if this server has them without a wait for a disk.
+    /// Returns the only chunk of a small object, if this server has it without a wait for a disk.
     ///
     /// A slow data disk thus never delays the names.
-    private func cachedContent(of record: NameRecord, in bucket: BucketName) -> ByteBuffer? {
+    private func cachedChunk(of record: NameRecord, in bucket: BucketName) -> ByteBuffer? {
         guard record.extents.count == 1, case let extent = record.extents[0],
             extent.keys.count == 1, extent.size <= Volume.largeBodyBytes,
             let volume = environment.volume(extent.first.volume), volume.kind == .bucketData(bucket)

@@ -68,7 +68,7 @@ struct HistoryScan {
     }
 
     /// Returns the intact records at the first offsets, under those offsets; `next` counts the offsets read.
-    func versions(at offsets: [UInt64], of file: UInt64) throws -> HostReply {
+    func pastRecords(at offsets: [UInt64], of file: UInt64) throws -> HostReply {
         let (log, _) = try log(of: file)
         var reply = HostReply()
         var bytes: UInt64 = 0

@@ -51,7 +51,7 @@ package struct BucketObject: Sendable {
 
     private func version(in reply: HostReply) -> (record: NameRecord, content: ByteBuffer?)? {
         own(reply.records.first).map {
-            ($0, reply.bytes.readableBytes == $0.size ? reply.bytes : nil)
+            ($0, ObjectReader.content(of: $0, inOnlyChunk: reply.bytes))
         }
     }
 
@@ -159,12 +159,12 @@ package struct BucketObject: Sendable {
     }
 
     private func haveSameContent(_ first: NameRecord, _ second: NameRecord) async throws -> Bool {
-        guard first.size == second.size else { return false }
+        guard first.contentSize == second.contentSize else { return false }
         if first.etag == second.etag { return true }
         // The ETag of a multipart upload depends on the sizes of its parts, so only the bytes can tell.
         guard first.etag.parts > 0 || second.etag.parts > 0 else { return false }
-        let one = try await ObjectReader(0..<first.size, of: first, in: bucket)
-        let other = try await ObjectReader(0..<second.size, of: second, in: bucket)
+        let one = try await ObjectReader(0..<first.contentSize, of: first, in: bucket)
+        let other = try await ObjectReader(0..<second.contentSize, of: second, in: bucket)
         while let piece = try await one.next() {
             let counterpart = try await other.read(piece.readableBytes)
             guard piece.readableBytesView.elementsEqual(counterpart.readableBytesView) else {
@@ -211,7 +211,7 @@ package struct BucketObject: Sendable {
         } catch  where BucketError.mayHaveChangedName(error) {
             guard (try? await isConfirmedAbsent(for: condition)) == true else { throw error }
             // Another request may have removed the record, so only a sweep can judge its chunks.
-            bucket.cache.undeleted.add(seen?.extents.chunkCount ?? 0, in: bucket)
+            bucket.cache.undeleted.add(seen?.ownedChunks.chunkCount ?? 0, in: bucket)
         }
     }
 

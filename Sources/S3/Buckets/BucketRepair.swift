@@ -142,7 +142,7 @@ package struct BucketRepair: Sendable {
     /// Returns the records that have a chunk which is deleted, absent or known to be damaged.
     private func lackingData(_ records: [NameRecord]) async throws -> [NameRecord] {
         var wanted: [VolumeID: [NeedleKey]] = [:]
-        for extent in records.lazy.flatMap(\.extents) {
+        for extent in records.lazy.flatMap(\.ownedChunks) {
             wanted[extent.first.volume, default: []] += extent.keys
         }
         var missing: [VolumeID: Set<NeedleKey>] = [:]
@@ -157,7 +157,7 @@ package struct BucketRepair: Sendable {
             guard let absent = missing[extent.first.volume] else { return true }
             return !absent.isDisjoint(with: extent.keys)
         }
-        return records.filter { $0.extents.contains(where: lacksFiles) }
+        return records.filter { $0.ownedChunks.contains(where: lacksFiles) }
     }
 
     /// Stores the bytes of each `record` anew, unless its name no longer has the `current` record.
@@ -216,7 +216,7 @@ package struct BucketRepair: Sendable {
     private func canRead(_ record: NameRecord, from saved: SavedChunks?) async throws -> Bool {
         do {
             let reader = try await ObjectReader(
-                0..<record.size, of: record, in: bucket, from: saved)
+                0..<record.contentSize, of: record, in: bucket, from: saved)
             while try await reader.next() != nil {}
             return true
         } catch let error as BucketError where error.kind == .failed {

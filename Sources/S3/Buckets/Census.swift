@@ -64,7 +64,7 @@ struct Census {
         // A record that only one member has may still prevail, so its files count as used.
         try await bucket.records.scanAllMembers(RecordKey.uploadsAndObjects) { page in
             for (key, record) in page where record.kind == .object || !isDoomed(key) {
-                for extent in record.allExtents {
+                for extent in record.ownedChunks {
                     let volume = extent.first.volume
                     let unlisted = extent.keys.filter { !use($0, in: volume) }
                     // The parts of an ended upload lose their files before their records.

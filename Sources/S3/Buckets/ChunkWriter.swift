@@ -90,7 +90,7 @@ struct ChunkWriter {
         var new = old
         new.tag = bucket.environment.random()
         new.extents = try await copyChunks(of: old, from: saved, in: bucket)
-        assert(new.size == old.size, "a rewritten object has all its bytes")
+        assert(new.contentSize == old.contentSize, "a rewritten object has all its bytes")
         // The tag tells a mirror that this change is a repair, and not a client's.
         if current != nil, let tag = new.repairTag { new.tag = tag }
         return try await install(new, replacing: current, in: bucket)
@@ -177,7 +177,7 @@ struct ChunkWriter {
         record.etag = ETag(md5: last.md5)
         record.metadata.checksum = last.checksum
         record.extents = extents
-        precondition(record.size == size, "the acknowledged chunks hold the whole object")
+        precondition(record.storedSize == size, "the acknowledged chunks hold the whole object")
         return record
     }
 

@@ -18,7 +18,7 @@ struct KeyClaims {
     var hasContestedKeys: Bool { !contested.isEmpty }
 
     mutating func add(_ record: NameRecord) {
-        for key in record.extents.lazy.flatMap(\.keys) where key / 64 >= firstGroup {
+        for key in record.ownedChunks.lazy.flatMap(\.keys) where key / 64 >= firstGroup {
             let bit: UInt64 = 1 << (key % 64)
             let known = claimed[key / 64] ?? 0
             if known & bit != 0 { contested[key / 64, default: 0] |= bit }
@@ -35,7 +35,7 @@ struct KeyClaims {
     }
 
     func isContested(_ record: NameRecord) -> Bool {
-        record.extents.lazy.flatMap(\.keys).contains { key in
+        record.ownedChunks.lazy.flatMap(\.keys).contains { key in
             (contested[key / 64] ?? 0) & (1 << (key % 64)) != 0
         }
     }

@@ -82,7 +82,7 @@ package struct MultipartUpload: Sendable {
             _ = try requireOpen(await bucket.records.read(key))
             try await bucket.records.update(key + NeedleKey(number), seen: nil) { old in
                 // The earlier versions' chunks stay listed until the upload ends.
-                record.replaced = old?.allExtents ?? []
+                record.replaced = old?.ownedChunks ?? []
                 return record
             }
             return record
@@ -142,7 +142,7 @@ package struct MultipartUpload: Sendable {
             throw error
         }
         // 6. The records of the upload go, with the chunks that the object does not use.
-        cleanUp(closed, keeping: record.extents)
+        cleanUp(closed, keeping: record.ownedChunks)
         return record
     }
 
@@ -168,7 +168,7 @@ package struct MultipartUpload: Sendable {
                     .invalidPart, "part \(number) was not uploaded, or has another ETag or checksum"
                 )
             }
-            guard part.size >= leastSize || number == numbers.last else {
+            guard part.contentSize >= leastSize || number == numbers.last else {
                 throw BucketError(
                     .smallPart,
                     "part \(number) is not the last, and has fewer than \(leastSize) bytes")
@@ -179,7 +179,7 @@ package struct MultipartUpload: Sendable {
                 record.extents.append(extent)
             }
         }
-        guard record.size <= Self.objectLimit else {
+        guard record.contentSize <= Self.objectLimit else {
             throw BucketError(.tooLarge, "an object can have 5 TiB")
         }
         record.etag = ETag(md5: HashFunction.md5.digest(digests), parts: UInt16(numbers.count))
@@ -203,8 +203,8 @@ package struct MultipartUpload: Sendable {
             let parts = try await storedParts()
             // A mirror's takeover or a restore can revive an upload whose chunks an object has already,
             // so even an abort spares the chunks of the present object.
-            let kept = used.isEmpty ? try await bucket.records.read(object.key)?.extents : used
-            bucket.free(parts.flatMap(\.record.allExtents), except: kept ?? [])
+            let kept = used.isEmpty ? try await bucket.records.read(object.key)?.ownedChunks : used
+            bucket.free(parts.flatMap(\.record.ownedChunks), except: kept ?? [])
             for batch in parts.batches(of: Self.removalWindow) {
                 try await withThrowingTaskGroup { group in
                     for part in batch {

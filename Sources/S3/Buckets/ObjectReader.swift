@@ -6,6 +6,8 @@ package import Model
 package typealias SavedChunks = @Sendable (FileID) async -> ByteBuffer?
 
 /// Reads a range of one version of an object, chunk by chunk.
+///
+/// Servers and backups deal in chunks, and leave it to this type to make an object's content of them.
 package final class ObjectReader: ObjectSource {
     /// A part of one chunk.
     private struct Piece: Sendable {
@@ -74,7 +76,7 @@ package final class ObjectReader: ObjectSource {
         unread range: Range<UInt64>, of record: NameRecord, in bucket: BucketHandle,
         pieceLimit: UInt64, from saved: SavedChunks?
     ) {
-        precondition(range.upperBound <= record.size, "the range lies within the object")
+        precondition(range.upperBound <= record.contentSize, "the range lies within the object")
         self.record = record
         self.range = range
         self.bucket = bucket
@@ -135,6 +137,21 @@ package final class ObjectReader: ObjectSource {
                 unfetched, pieceLimit, extent.chunkSize - start, UInt64(extent.size) - offset))
     }
 
+    // MARK: Without a cluster
+
+    /// Returns the content of a small object, or `nil` if its chunk has not come with its record.
+    static func content(of record: NameRecord, inOnlyChunk chunk: ByteBuffer) -> ByteBuffer? {
+        chunk.readableBytes == record.storedSize ? chunk : nil
+    }
+
+    /// Passes an object's content to `consume`, in pieces, and gets its chunks from `fetch`.
+    package static func read(
+        _ record: NameRecord, from fetch: (FileID) throws -> ByteBuffer,
+        _ consume: (ByteBuffer) throws -> Void
+    ) throws {
+        for id in record.extents.lazy.flatMap(\.chunks) { try consume(fetch(id)) }
+    }
+
     // MARK: As the source of a copy
 
     package func read(_ count: Int) async throws -> ByteBuffer {
@@ -151,7 +168,7 @@ package final class ObjectReader: ObjectSource {
 
     /// Compares a whole object with its ETag, which is no digest of the bytes after a multipart upload.
     package func verify(md5: [UInt8]) throws -> StoredChecksum? {
-        guard length < record.size || record.etag.parts > 0 || record.etag.md5 == md5 else {
+        guard length < record.contentSize || record.etag.parts > 0 || record.etag.md5 == md5 else {
             throw BucketError(.failed, "the source of the copy does not match its ETag")
         }
         return nil

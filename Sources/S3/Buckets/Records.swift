@@ -30,7 +30,7 @@ struct Records {
             assert(RecordKey.admits(new.kind, at: key), "a scan in key order meets parts first")
             assert(new.kind != .openUpload || old == nil, "an upload never opens again")
         }
-        guard (new?.allExtents.count ?? 0) <= NameRecord.extentLimit else {
+        guard (new?.ownedChunks.count ?? 0) <= NameRecord.extentLimit else {
             throw BucketError(.tooLarge, "the data is in too many pieces: begin a new upload")
         }
         do {

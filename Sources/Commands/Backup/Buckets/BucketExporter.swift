@@ -30,7 +30,7 @@ package struct BucketExporter {
 
     /// Passes the name, size and Unix second of each object to `body`, until that returns `false`.
     package mutating func list(_ body: ([UInt8], UInt64, UInt64) -> Bool) throws {
-        try conclude(forEachObject { body($0.name, $0.size, $0.modified / 1000) })
+        try conclude(forEachObject { body($0.name, $0.contentSize, $0.modified / 1000) })
     }
 
     /// Saves all objects, and then throws if any is missing from the output.
@@ -39,7 +39,9 @@ package struct BucketExporter {
         let meter = console.meter("export", total: nil)
         let gap = try forEachObject { [source, console] record in
             // Some clients mark a folder by an empty object, whose file would block the directory.
-            guard record.size > 0 || record.name.last != UInt8(ascii: "/") else { return true }
+            guard record.contentSize > 0 || record.name.last != UInt8(ascii: "/") else {
+                return true
+            }
             let id = FileID(volume: 0, key: RecordKey.object(record.name), cookie: 0)
             let path = try writer.save(
                 Self.content(of: record, in: source), as: record.name, id: id,
@@ -49,7 +51,7 @@ package struct BucketExporter {
                     "\(ObjectSelection.quoted(record.name)) is saved as \(ObjectSelection.quoted(path.bytes))"
                 )
             }
-            meter.advance(record.size)
+            meter.advance(record.contentSize)
             return true
         }
         meter.finish()
@@ -92,13 +94,14 @@ package struct BucketExporter {
         do {
             try source.read(record) { piece in
                 length += UInt64(piece.readableBytes)
-                if record.size <= memoryLimit { bytes.writeImmutableBuffer(piece) }
+                if record.contentSize <= memoryLimit { bytes.writeImmutableBuffer(piece) }
             }
         } catch {
             throw SkippedFile(description: "\(error)")
         }
-        guard length == record.size else {
-            throw SkippedFile(description: "its chunks have \(length) of \(record.size) bytes")
+        guard length == record.contentSize else {
+            throw SkippedFile(
+                description: "its chunks have \(length) of \(record.contentSize) bytes")
         }
         guard length > memoryLimit else { return .stored(.bytes(bytes)) }
         return ExportContent(length: length, produce: { try source.read(record, $0) })

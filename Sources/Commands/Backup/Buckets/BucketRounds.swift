@@ -197,12 +197,15 @@ struct BucketRounds {
     private func haveData(_ names: [VolumeName], in volumes: Set<VolumeID>) throws -> Bool {
         let data = SavedData(open: image)
         func extents(of record: NameRecord) -> [Extent] {
-            record.extents.filter { volumes.contains($0.first.volume) }
+            record.ownedChunks.filter { volumes.contains($0.first.volume) }
         }
         return try names.allSatisfy { name in
             let saved = SavedNames(try image(of: name.id))
             return try saved.objects { !extents(of: $0).isEmpty }.keys.allSatisfy {
-                (try? data.read(extents(of: saved.record($0))) { _ in }) != nil
+                guard let record = try? saved.record($0) else { return false }
+                return extents(of: record).lazy.flatMap(\.chunks).allSatisfy {
+                    (try? data.chunk($0)) != nil
+                }
             }
         }
     }

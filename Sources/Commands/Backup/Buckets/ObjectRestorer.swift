@@ -116,18 +116,18 @@ final class ObjectRestorer: Sendable {
             }
             if dropped > 0 { note("\(Quantity.count(dropped, "unfinished upload")) dropped") }
         }
-        try await returnToSavedVersions()
+        try await returnToSavedRecords()
     }
 
     /// Gives the lost names their saved versions if the options allow that, and otherwise offers it.
     ///
     /// An object that was overwritten after the backup is lost although the backup has a version of it.
-    private func returnToSavedVersions() async throws {
+    private func returnToSavedRecords() async throws {
         let lost = findings.withLock { $0.lostKeys }
         let replaces = options.replacesLost || options.replacesDamaged || options.overwrites
-        let versions = SavedVersions(
+        let saved = SavedRecords(
             bucket: bucket, run: run, chunks: savedChunks, replaces: replaces)
-        let count = try await versions.restore(lost)
+        let count = try await saved.restore(lost)
         guard count > 0 else { return }
         guard replaces else {
             return fail(

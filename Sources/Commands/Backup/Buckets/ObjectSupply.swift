@@ -65,7 +65,7 @@ package struct DirectoryObjects: ObjectSupply {
     }
 
     package func read(_ record: NameRecord, _ consume: (ByteBuffer) throws -> Void) throws {
-        try data.read(record.extents, consume)
+        try ObjectReader.read(record, from: data.chunk, consume)
     }
 }
 
@@ -111,8 +111,8 @@ package struct ClusterObjects: ObjectSupply {
     }
 
     package func read(_ record: NameRecord, _ consume: (ByteBuffer) throws -> Void) throws {
-        for start in stride(from: 0, to: record.size, by: Int(Self.pieceBytes)) {
-            let range = start..<min(start + Self.pieceBytes, record.size)
+        for start in stride(from: 0, to: record.contentSize, by: Int(Self.pieceBytes)) {
+            let range = start..<min(start + Self.pieceBytes, record.contentSize)
             try consume(
                 run { try await ObjectReader(range, of: record, in: $0).read(range.count) })
         }

@@ -1,4 +1,3 @@
-import BucketMessages
 import Bytes
 import ClusterClient
 import Model
@@ -22,17 +21,6 @@ final class SavedData {
             needle.cookie == id.cookie, needle.length > 0
         else { throw ClientFailure("volume \(id.volume) lacks its chunk \(id)") }
         return try needle.wholeBody()
-    }
-
-    /// Passes the chunks of some extents to `consume`, in order.
-    func read(_ extents: [Extent], _ consume: (ByteBuffer) throws -> Void) throws {
-        for extent in extents {
-            var id = extent.first
-            for key in extent.keys {
-                id.key = key
-                try consume(chunk(id))
-            }
-        }
     }
 
     private func volume(_ id: VolumeID) throws -> any SavedVolume {

@@ -15,7 +15,7 @@ struct BucketHistoryCommand: Runnable, Sendable {
         details: """
               weed bucket history photos 2026/cat.jpg
 
-            The list has the last \(ObjectVersion.limit) changes, oldest first. To bring a version back, give \
+            The list has the last \(PastRecord.limit) changes, oldest first. To bring a version back, give \
             its time to `weed bucket rewind -object=2026/cat.jpg -to=<time> photos`. The command reads \
             every name, so its time grows with the number of objects.
             """, BucketHistoryCommand.init)
@@ -47,7 +47,7 @@ struct BucketHistoryCommand: Runnable, Sendable {
         let name = Array(words[1].utf8)
         let (history, versions) = try BucketSession(admin).run(in: words[0]) { bucket in
             let history = try await BucketHistory(of: bucket)
-            let versions = try await ObjectVersion.list(name, in: history)
+            let versions = try await PastRecord.list(name, in: history)
             return (history, versions)
         }
         var table = TextTable("TIME", "SIZE#", "ETAG", "STATE")
@@ -57,13 +57,13 @@ struct BucketHistoryCommand: Runnable, Sendable {
                 let time = Moment(notBefore: version.time).description
                 let record = version.record
                 table.add(
-                    time, record.map { Quantity.size($0.size) } ?? "",
+                    time, record.map { Quantity.size($0.contentSize) } ?? "",
                     record?.etag.description ?? "", version.state.rawValue)
                 json.object { json in
                     json.field("time", time)
                     json.field("state", version.state.rawValue)
                     guard let record else { return }
-                    json.field("bytes", record.size)
+                    json.field("bytes", record.contentSize)
                     json.field("etag", record.etag.description)
                 }
             }

@@ -92,7 +92,7 @@ struct BucketResolver {
     /// Returns whether the primary's volumes can take all of an object's chunks.
     func canTake(_ record: NameRecord) -> Bool {
         !isFenced
-            || record.extents.allSatisfy { extent in
+            || record.ownedChunks.allSatisfy { extent in
                 guard let row = primary.row(of: extent.first.volume) else { return true }
                 return (row.condition == .deleted) != (row.collection == name.dataCollection)
             }
@@ -114,7 +114,7 @@ struct BucketResolver {
         let view = onPrimary ? primary : site
         var chunks: [VolumeID: [(key: NeedleKey, cookie: UInt32, name: [UInt8])]] = [:]
         for record in records {
-            for extent in record.extents {
+            for extent in record.ownedChunks {
                 chunks[extent.first.volume, default: []] += extent.keys.map {
                     ($0, extent.first.cookie, record.name)
                 }
@@ -137,7 +137,7 @@ struct BucketResolver {
 
     /// Copies the chunks of objects that are about to be copied, even those that the primary has deleted.
     func supplyChunks(of records: [NameRecord], generation: UInt64) async throws(StepError) {
-        let extents = Dictionary(grouping: records.flatMap(\.extents), by: \.first.volume)
+        let extents = Dictionary(grouping: records.flatMap(\.ownedChunks), by: \.first.volume)
         for (id, extents) in extents.sorted(by: { $0.key < $1.key }) where has(id, on: site) {
             // A standby keeps a volume that is not resolved, so that a later run can still copy it.
             let isUsable = has(id, on: primary) && (try? primary.replica(of: id)) != nil
@@ -181,7 +181,7 @@ struct BucketResolver {
         let view = isFromPrimary ? primary : site
         guard try await displaced([record], onPrimary: isFromPrimary).isEmpty else { return false }
         var offset: UInt64 = 0
-        if record.size == 0 {
+        if record.contentSize == 0 {
             try output.save(.init(), at: 0, of: object, isFromPrimary: isFromPrimary)
         }
         for extent in record.extents {
@@ -195,7 +195,7 @@ struct BucketResolver {
             }
             guard isWhole else { return false }
         }
-        return offset == record.size
+        return offset == record.storedSize
     }
 }
 
@@ -212,7 +212,7 @@ package struct ResolvedObject: Sendable {
     init(_ record: NameRecord, in volume: VolumeID, of bucket: BucketName) {
         self.bucket = bucket
         name = record.name
-        size = record.size
+        size = record.contentSize
         id = FileID(volume: volume, key: RecordKey.object(name), cookie: RecordKey.cookie)
         tag = record.tag
     }

@@ -90,7 +90,7 @@ package struct BucketRewind: Sendable {
                 return true
             }
             try await perform(steps, isDryRun: isDryRun) { step, outcome in
-                note(step.old.name, outcome, bytes: step.keepsChunks ? 0 : step.old.size)
+                note(step.old.name, outcome, bytes: step.keepsChunks ? 0 : step.old.storedSize)
             }
         }
         if plan.mayMissNames { note(nil, Self.damage) }
@@ -162,7 +162,7 @@ extension NameRecord {
     /// Returns whether two objects have the same bytes in the same parts.
     fileprivate func hasContent(of other: NameRecord) -> Bool {
         // The ETag of a multipart upload covers the bytes of each part.
-        etag == other.etag && size == other.size
+        etag == other.etag && contentSize == other.contentSize
     }
 
     /// Returns whether two records differ at most in which change has stored them, and where.

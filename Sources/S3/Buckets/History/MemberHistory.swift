@@ -84,12 +84,12 @@ struct MemberHistory: Sendable {
     }
 
     /// Returns the records at these offsets, except for damaged ones.
-    func versions(at offsets: [UInt64]) async throws -> [UInt64: NameRecord] {
+    func pastRecords(at offsets: [UInt64]) async throws -> [UInt64: NameRecord] {
         var found = [UInt64: NameRecord](minimumCapacity: offsets.count)
         var rest = offsets[...]
         while !rest.isEmpty {
             let asked = Array(rest.prefix(BucketHistory.batch))
-            let reply = try await send(.readVersions(at: asked, file: file ?? 0))
+            let reply = try await send(.readPast(at: asked, file: file ?? 0))
             for (offset, record) in zip(reply.keys, reply.records) { found[offset] = record }
             rest = rest.dropFirst(max(1, reply.next.map(Int.init(clamping:)) ?? asked.count))
         }

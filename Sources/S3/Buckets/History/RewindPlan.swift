@@ -118,7 +118,7 @@ struct RewindPlan {
         }
         var records: [[UInt64: NameRecord]] = []
         for (witness, wanted) in zip(witnesses, offsets) {
-            records.append(try await witness.versions(at: wanted))
+            records.append(try await witness.pastRecords(at: wanted))
         }
         return rows.map { row in
             Change(

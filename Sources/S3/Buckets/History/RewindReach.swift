@@ -50,7 +50,7 @@ package struct RewindReach: Sendable {
         in bucket: BucketHandle
     ) async throws {
         for batch in versions.batches(of: BucketHistory.batch) {
-            let records = try await member.versions(at: batch.map(\.offset))
+            let records = try await member.pastRecords(at: batch.map(\.offset))
             let dropped = try await DroppedChunks(
                 of: batch.lazy.compactMap { records[$0.offset] }, in: bucket)
             for version in batch where records[version.offset].map(dropped.affect) != false {

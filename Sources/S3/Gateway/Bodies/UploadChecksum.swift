@@ -37,7 +37,7 @@ extension UploadChecksum {
                     "a part has no \(algorithm): begin the upload with \(Self.algorithmHeader)")
             }
             if type == Self.full {
-                sum.append(crc: bytes, count: part.size)
+                sum.append(crc: bytes, count: part.contentSize)
             } else {
                 sum.update(ByteBuffer(bytes: bytes))
             }

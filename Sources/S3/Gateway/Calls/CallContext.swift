@@ -198,7 +198,7 @@ final class CallContext {
         keepAlive()
         let reader = try await BucketObject(source.name, in: bucket(source.bucket)).get { record in
             try conditions.require(record)
-            var range = 0..<record.size
+            var range = 0..<record.contentSize
             if let text = call["x-amz-copy-source-range"] {
                 guard allowsRange, let asked = RangeRequest(text), let first = asked.first,
                     let last = asked.last
@@ -207,9 +207,9 @@ final class CallContext {
                         .invalidArgument,
                         "x-amz-copy-source-range is for parts, and must be bytes=first-last")
                 }
-                guard last < record.size else {
+                guard last < record.contentSize else {
                     // AWS has 416 only for the range of a get.
-                    var error = S3Error(.invalidRange, "the source has \(record.size) bytes")
+                    var error = S3Error(.invalidRange, "the source has \(record.contentSize) bytes")
                     error.status = 400
                     throw error
                 }

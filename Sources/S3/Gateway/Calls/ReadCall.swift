@@ -81,7 +81,7 @@ struct ReadCall {
             )
         }
         let part = try range(of: record)
-        let range = part ?? 0..<record.size
+        let range = part ?? 0..<record.contentSize
         var response = S3Response(
             headers: try headers(of: record, isWhole: part == nil),
             body: .omitted(length: UInt64(range.count)))
@@ -90,7 +90,7 @@ struct ReadCall {
             response.headers.append(
                 ObjectHeader(
                     "Content-Range",
-                    "bytes \(part.lowerBound)-\(part.upperBound - 1)/\(record.size)"))
+                    "bytes \(part.lowerBound)-\(part.upperBound - 1)/\(record.contentSize)"))
         }
         return (response, call.http.method == .get ? range : 0..<0)
     }
@@ -129,7 +129,7 @@ struct ReadCall {
             {
                 return nil
             }
-            return try call["range"].flatMap(RangeRequest.init)?.resolve(in: record.size)
+            return try call["range"].flatMap(RangeRequest.init)?.resolve(in: record.contentSize)
         }
         guard call["range"] == nil else {
             throw S3Error(.invalidRequest, "ask for a range or for a part, but not both")

@@ -26,13 +26,13 @@ enum Thumbnail {
         // The first twelve bytes tell an image's format, whatever its name or type says.
         guard let file = record.extents.first?.first,
             let format = ImageFormat(
-                signature: Array(try await read(0..<min(record.size, 12)).readableBytesView))
+                signature: Array(try await read(0..<min(record.contentSize, 12)).readableBytesView))
         else {
             self = .asStored(isTemporary: false)
             return
         }
         let source = ImageSource(
-            name: "\(bucket.name)/\(PercentEncoding.path(record.name))", length: record.size
+            name: "\(bucket.name)/\(PercentEncoding.path(record.name))", length: record.contentSize
         ) { range, deliver in
             loop.spawn {
                 do { deliver(.success(try await read(range))) } catch { deliver(.failure(error)) }

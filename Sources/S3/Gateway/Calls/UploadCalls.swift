@@ -82,7 +82,7 @@ struct UploadCalls {
                     xml.add("PartNumber", number)
                     xml.add("LastModified", time: record.modified)
                     xml.add(record.etag)
-                    xml.add("Size", record.size)
+                    xml.add("Size", record.contentSize)
                     if let sum = record.metadata.checksum {
                         xml.add(sum.algorithm.element, sum.value)
                     }
@@ -155,7 +155,7 @@ struct UploadCalls {
     {
         // This is the last step at which the upload can stay open for another attempt.
         try context.requireClient()
-        let size = parts.reduce(0) { $0 + $1.size }
+        let size = parts.reduce(0) { $0 + $1.contentSize }
         guard [nil, "\(size)"].contains(call["x-amz-mp-object-size"]) else {
             throw S3Error(
                 .invalidRequest, "x-amz-mp-object-size differs from the \(size) bytes of the parts")

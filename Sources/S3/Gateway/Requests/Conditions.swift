@@ -99,7 +99,7 @@ struct Conditions: Sendable {
         if record == nil, match != nil { throw BucketObject.absence }
         guard let record else { return }
         // Listings and headers show only whole seconds.
-        guard try isModified(record), size == nil || size == record.size,
+        guard try isModified(record), size == nil || size == record.contentSize,
             modified == nil || modified == Int64(record.modified / 1000)
         else { throw S3Error.preconditionFailed }
     }

@@ -102,7 +102,7 @@ final class BucketChecker {
             $0.record.kind == .object || open.contains(RecordKey.upload(ofPart: $0.key))
         }
         .flatMap { key, record in
-            record.allExtents.flatMap { extent in
+            record.ownedChunks.flatMap { extent in
                 extent.keys.map {
                     (File(volume: extent.first.volume, key: $0), site.losses.name(of: key))
                 }

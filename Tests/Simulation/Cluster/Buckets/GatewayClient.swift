@@ -128,7 +128,7 @@ struct GatewayClient: Sendable {
             _ = try await object.setMetadata({ _ in ObjectMetadata() }, if: { _ in })
             return
         }
-        let reader = try await BucketObject(source, in: bucket).get { 0..<$0.size }
+        let reader = try await BucketObject(source, in: bucket).get { 0..<$0.contentSize }
         let content = checker.contents[version(reader.record.etag) - 1]
         try await change(
             name, from: nil, to: register(content, as: ETag(md5: HashFunction.md5.digest(content)))
@@ -171,7 +171,8 @@ struct GatewayClient: Sendable {
         do {
             let reader = try await BucketObject(name, in: bucket).get {
                 world.chance(70)
-                    ? 0..<$0.size : UInt64(world.pick(0...Int($0.size) - 1))..<$0.size - 1
+                    ? 0..<$0.contentSize
+                    : UInt64(world.pick(0...Int($0.contentSize) - 1))..<$0.contentSize - 1
             }
             let version = version(reader.record.etag)
             note(version, of: name, since: began)

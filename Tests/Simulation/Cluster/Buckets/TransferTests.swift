@@ -52,7 +52,9 @@ private let large = (0..<400).map { UInt8(truncatingIfNeeded: $0 * 7) }
         BucketScript.play { run in
             try run.perform { try await $0.put(name, content: large) }
             let get = try run.start { client in
-                let reader = try await BucketObject(name, in: client.bucket).get { 0..<$0.size }
+                let reader = try await BucketObject(name, in: client.bucket).get {
+                    0..<$0.contentSize
+                }
                 for _ in 0..<3 { _ = try await reader.next() }
             }
             try run.expect(get, toEndAs: nil)

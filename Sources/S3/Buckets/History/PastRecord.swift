@@ -2,7 +2,7 @@ package import BucketMessages
 import Model
 
 /// One change of a name that a member still has on disk.
-package struct ObjectVersion: Sendable {
+package struct PastRecord: Sendable {
     /// The raw values are those of `weed bucket history`.
     package enum State: String, Sendable {
         case current
@@ -24,15 +24,15 @@ package struct ObjectVersion: Sendable {
 
     /// Returns the latest changes of a name that any member has, oldest first.
     package static func list(_ name: [UInt8], in history: BucketHistory) async throws
-        -> [ObjectVersion]
+        -> [PastRecord]
     {
         let object = BucketObject(name, in: history.bucket)
         // A version is known by its tag, and a delete by the tag of what it has deleted.
-        var versions: [UInt64: ObjectVersion] = [:]
+        var versions: [UInt64: PastRecord] = [:]
         var deletes: [UInt64: UInt64] = [:]
         for member in history.members {
             let entries = try await entries(of: object.key, on: member)
-            let records = try await member.versions(
+            let records = try await member.pastRecords(
                 at: entries.filter { $0.kind == .version }.map(\.offset))
             var previous: NameRecord?
             for entry in entries {

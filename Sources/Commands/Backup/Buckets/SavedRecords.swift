@@ -5,7 +5,7 @@ import Locks
 import Model
 
 /// Returns the objects that have lost their data to the earlier versions in a backup.
-struct SavedVersions: Sendable {
+struct SavedRecords: Sendable {
     let bucket: BucketName
     let run: RestoreRun
     let chunks: SavedChunks
