@@ -148,6 +148,13 @@ package struct Extent: Sendable, Hashable, FieldCodable {
 
 extension [Extent] {
     package var chunkCount: Int { reduce(0) { $0 + $1.keys.count } }
+
+    /// Returns the extents that have chunks, and that are not among `others`.
+    package func subtracting(_ others: [Extent]) -> [Extent] {
+        guard !isEmpty else { return [] }
+        let kept = Set(others.map(\.first))
+        return filter { $0.size > 0 && !kept.contains($0.first) }
+    }
 }
 
 /// A header that is stored with an object, under its lowercase name.

@@ -23,7 +23,6 @@ package struct BatchDelete: Sendable {
     private struct Plan: Sendable {
         let removal: Removal
         let extents: [Extent]
-
     }
 
     /// The number of reads, single deletes or deletes of chunks that run at a time.
@@ -76,10 +75,12 @@ package struct BatchDelete: Sendable {
         do {
             _ = try object.successor(of: seen, if: item.condition) { _ in nil }
         } catch {
-            try await object.replace(seen, with: nil, if: item.condition)
+            try await object.commit(over: seen, cause: .client, if: item.condition) { _ in nil }
             return nil
         }
-        return Plan(removal: Removal(object.key, expected: seen?.tag), extents: seen?.extents ?? [])
+        return Plan(
+            removal: Removal(object.key, expected: seen?.tag),
+            extents: BucketObject.unusedChunks(of: seen, beside: nil))
     }
 
     /// Removes the records, and deletes the chunks of those that are known to be gone.

@@ -13,6 +13,17 @@ package struct BucketObject: Sendable {
     /// The refusal of a change that ``keepsExisting`` forbids.
     package struct Occupied: Error {}
 
+    /// The refusal of a repair or rewind, because a client has changed the name meanwhile.
+    struct Superseded: Error {}
+
+    /// Why an object's record changes.
+    enum Cause {
+        case client, expiry
+        /// An undelete, a check or a restore.
+        case repair
+        case rewind
+    }
+
     /// The most times that a get starts again, because its version was replaced and vacuumed.
     private static let readAttempts = 3
 
@@ -150,7 +161,7 @@ package struct BucketObject: Sendable {
     func install(_ record: NameRecord, over seen: NameRecord?, if condition: ObjectCondition)
         async throws -> NameRecord
     {
-        let stored = try await replace(seen, if: condition) {
+        let stored = try await commit(over: seen, cause: .client, if: condition) {
             keepsExisting ? $0 ?? record : record
         }
         guard let stored, stored.tag != record.tag else { return record }
@@ -176,7 +187,7 @@ package struct BucketObject: Sendable {
 
     /// Changes the tags, which are no part of the object's version, so that its date stays.
     package func setTags(_ tags: String?) async throws {
-        try await replace(bucket.records.read(key), if: { _ in }) { old in
+        try await commit(over: bucket.records.read(key), cause: .client) { old in
             guard var new = old else { throw Self.absence }
             new.metadata.tags = tags
             if new != old { new.tag = bucket.environment.random() }
@@ -191,7 +202,7 @@ package struct BucketObject: Sendable {
         async throws -> NameRecord
     {
         var new = bucket.environment.newRecord(.object)
-        try await replace(bucket.records.read(key), if: condition) { old in
+        try await commit(over: bucket.records.read(key), cause: .client, if: condition) { old in
             guard let old else { throw Self.absence }
             new.name = name
             new.etag = old.etag
@@ -207,7 +218,7 @@ package struct BucketObject: Sendable {
     package func delete(if condition: ObjectCondition) async throws {
         let seen = try await bucket.records.read(key)
         do {
-            try await replace(seen, with: nil, if: condition)
+            try await commit(over: seen, cause: .client, if: condition) { _ in nil }
         } catch  where BucketError.mayHaveChangedName(error) {
             guard (try? await isConfirmedAbsent(for: condition)) == true else { throw error }
             // Another request may have removed the record, so only a sweep can judge its chunks.
@@ -230,34 +241,44 @@ package struct BucketObject: Sendable {
     func confirmCondition(_ condition: ObjectCondition) async throws -> NameRecord? {
         let seen = try await bucket.records.read(key)
         if (try? condition(seen)) != nil { return seen }
-        return try await replace(seen, if: condition) { $0 }
+        return try await commit(over: seen, cause: .client, if: condition) { $0 }
     }
 
-    /// Puts a record, or none, in place of any version that meets the condition.
-    func replace(_ seen: NameRecord?, with new: NameRecord?, if condition: ObjectCondition)
-        async throws
-    {
-        try await replace(seen, if: condition) { _ in new }
-    }
-
-    /// Changes the record, and deletes the chunks that only the old one had.
+    /// Gives the object the record that `make` returns, or none, and deletes the chunks that this leaves unused.
     ///
-    /// `seen` is only a guess that saves a read. If another request has changed the name since,
-    /// `condition` and `make` are asked again about its present record.
+    /// Every change of an object's record goes through here, except that ``BatchDelete`` sends its
+    /// own request. If the commit fails, the caller has to abandon the chunks that it has written.
     @discardableResult
-    func replace(
-        _ seen: NameRecord?, if condition: ObjectCondition,
+    func commit(
+        over seen: NameRecord?, cause: Cause, if condition: ObjectCondition = { _ in },
         by make: (NameRecord?) throws -> NameRecord?
     )
         async throws -> NameRecord?
     {
-        let (old, new) = try await bucket.records.update(key, seen: seen) {
-            try successor(of: $0, if: condition, by: make)
+        let change: (old: NameRecord?, new: NameRecord?)
+        switch cause {
+        case .client, .expiry:
+            // `seen` is only a guess that saves a read. If another request has changed the name
+            // since, `condition` and `make` are asked again about its present record.
+            change = try await bucket.records.update(key, seen: seen) {
+                try successor(of: $0, if: condition, by: make)
+            }
+        case .repair, .rewind:
+            // These have judged exactly `seen`, and must not undo what a client has done since.
+            change = (seen, try successor(of: seen, if: condition, by: make))
+            guard try await bucket.records.swap(key, from: seen, to: change.new) else {
+                throw Superseded()
+            }
         }
-        assert(new == nil || new?.name == name, "a request changes only its own name")
-        // Exactly one request has replaced `old`, so no other one deletes or keeps its chunks.
-        bucket.free(old?.extents ?? [], except: new?.extents ?? [])
-        return new
+        assert(change.new == nil || change.new?.name == name, "a request changes only its own name")
+        // Exactly one request has replaced the old record, so no other one deletes or keeps its chunks.
+        bucket.free(Self.unusedChunks(of: change.old, beside: change.new))
+        return change.new
+    }
+
+    /// Returns the chunks that go with a record, if the name has another one instead, or none.
+    static func unusedChunks(of loser: NameRecord?, beside winner: NameRecord?) -> [Extent] {
+        loser?.ownedChunks.subtracting(winner?.ownedChunks ?? []) ?? []
     }
 
     /// Returns the record that is to replace `old`, or throws if the request must not change that.

@@ -2,43 +2,27 @@ package import BucketMessages
 import Locks
 import Model
 
-/// Finds and repairs what a bucket has lost, and brings deleted objects back.
-///
-/// A deleted chunk can still be read until a vacuum, although its volume's index calls it missing. An
-/// undelete and a repair therefore do the same: they read an object's old chunks, or else those in a
-/// backup, and store the bytes anew.
+/// Finds the objects that a bucket has lost or deleted, and has an ``ObjectReviver`` bring them back.
 package struct BucketRepair: Sendable {
-    /// What has become of a name, or in a dry run would.
-    package enum Outcome: String, Sendable {
-        /// The object's bytes were stored anew.
-        case restored
-        /// The object lacks data, or its record cannot be read.
-        case lost
-        /// The name was lost, and has been deleted.
-        case removed
-    }
-
-    /// Receives an outcome; a record that cannot be read has no name.
-    package typealias Report = @Sendable (_ name: [UInt8]?, Outcome) -> Void
-
-    /// The number of objects that are stored at a time.
-    private static let window = 16
     private static let keysPerRequest = 1 << 14
 
     private let bucket: BucketHandle
     private let isDryRun: Bool
     private let saved: SavedChunks?
-    private let report: Report
+    private let report: ObjectReviver.Report
 
     /// Creates a repair; `saved` supplies the chunks that the cluster no longer has.
     package init(
-        _ bucket: BucketHandle, isDryRun: Bool, saved: SavedChunks? = nil, report: @escaping Report
+        _ bucket: BucketHandle, isDryRun: Bool, saved: SavedChunks? = nil,
+        report: @escaping ObjectReviver.Report
     ) {
         self.bucket = bucket
         self.saved = saved
         self.isDryRun = isDryRun
         self.report = report
     }
+
+    private var reviver: ObjectReviver { ObjectReviver(bucket: bucket, isDryRun: isDryRun) }
 
     /// Restores the objects with a prefix that were deleted since a Unix second, unless their name is in use again.
     ///
@@ -53,7 +37,7 @@ package struct BucketRepair: Sendable {
                 $0.modified > $1.modified ? $0 : $1
             }
             try await restore(
-                latest.sorted { $0.key < $1.key }.map { (record: $0.value, current: nil) })
+                latest.sorted { $0.key < $1.key }.map { ObjectReviver.Step($0.value, over: nil) })
             return true
         }
     }
@@ -70,7 +54,7 @@ package struct BucketRepair: Sendable {
             } else {
                 isReadable = false
             }
-            report(nil, removesLost ? .removed : .lost)
+            report(nil, removesLost ? .removed : .lost())
         }
         guard isReadable else { return nil }
         var count = 0
@@ -95,7 +79,7 @@ package struct BucketRepair: Sendable {
     package func checkAndReport(removesLost: Bool) async throws -> Int? {
         let hasLosses = Mutex(false)
         let watched = BucketRepair(bucket, isDryRun: isDryRun, saved: saved) { name, outcome in
-            if outcome == .lost { hasLosses.withLock { $0 = true } }
+            if outcome.isLost { hasLosses.withLock { $0 = true } }
             report(name, outcome)
         }
         let count = try await watched.check(removesLost: removesLost)
@@ -110,8 +94,8 @@ package struct BucketRepair: Sendable {
         guard !records.isEmpty else { return }
         let reported = Set(try await lackingData(records).map(\.name))
         for record in records where !reported.contains(record.name) {
-            if try await canRead(record, from: nil) { continue }
-            try await restore([(record: record, current: record)], removesLost: removesLost)
+            if try await reviver.canRead(record, from: nil) { continue }
+            try await restore([ObjectReviver.Step(record, over: record)], removesLost: removesLost)
         }
     }
 
@@ -119,7 +103,7 @@ package struct BucketRepair: Sendable {
     package func check(_ records: [NameRecord], removesLost: Bool = false) async throws {
         guard !records.isEmpty else { return }
         try await restore(
-            lackingData(records).map { (record: $0, current: $0) }, removesLost: removesLost)
+            lackingData(records).map { ObjectReviver.Step($0, over: $0) }, removesLost: removesLost)
     }
 
     /// Removes the records of the uploads that began before a Unix millisecond, and counts the open ones.
@@ -160,67 +144,10 @@ package struct BucketRepair: Sendable {
         return records.filter { $0.ownedChunks.contains(where: lacksFiles) }
     }
 
-    /// Stores the bytes of each `record` anew, unless its name no longer has the `current` record.
-    ///
-    /// For a repair, both are the same record. For an undelete, `current` is `nil`.
-    package func restore(
-        _ records: [(record: NameRecord, current: NameRecord?)], removesLost: Bool = false
-    ) async throws {
-        guard !records.isEmpty else { return }
-        let volumes = try await bucket.dataVolumes()
-        for batch in records.batches(of: Self.window) {
-            try await withThrowingTaskGroup { group in
-                for (record, current) in batch {
-                    group.addTask {
-                        let outcome = try await restore(
-                            record, replacing: current, volumes, removesLost: removesLost)
-                        if let outcome { report(record.name, outcome) }
-                    }
-                }
-                try await group.waitForAll()
-            }
-        }
-    }
-
-    /// Returns `nil` if a client has changed the name meanwhile.
-    private func restore(
-        _ record: NameRecord, replacing current: NameRecord?, _ volumes: Set<VolumeID>,
-        removesLost: Bool
-    ) async throws -> Outcome? {
-        let key = RecordKey.object(record.name)
-        // The bytes come from the cluster if it still has them all, and otherwise from a backup.
-        let hasVolumes = record.extents.allSatisfy { volumes.contains($0.first.volume) }
-        var hasData = hasVolumes ? try await canRead(record, from: nil) : false
-        var backup: SavedChunks?
-        if !hasData, let saved {
-            backup = saved
-            hasData = try await canRead(record, from: saved)
-        }
-        // A client that has replaced the object has also deleted its chunks, which is no loss.
-        guard try await bucket.records.read(key)?.tag == current?.tag else { return nil }
-        guard hasData || removesLost else { return .lost }
-        if isDryRun { return hasData ? .restored : .removed }
-        guard hasData else {
-            guard try await bucket.records.swap(key, from: current, to: nil) else { return nil }
-            bucket.free(record.extents.filter { volumes.contains($0.first.volume) })
-            return .removed
-        }
-        return try await ChunkWriter.rewrite(
-            record, from: backup, replacing: current, in: bucket.renewed())
-            ? .restored : nil
-    }
-
-    /// Reads an object through, from the cluster or `saved` chunks.
-    ///
-    /// A server that is down is an error, and no proof of a loss.
-    private func canRead(_ record: NameRecord, from saved: SavedChunks?) async throws -> Bool {
-        do {
-            let reader = try await ObjectReader(
-                0..<record.contentSize, of: record, in: bucket, from: saved)
-            while try await reader.next() != nil {}
-            return true
-        } catch let error as BucketError where error.kind == .failed {
-            return false
+    /// Stores the bytes of each old record anew; a name that a client has changed meanwhile is not reported.
+    package func restore(_ steps: [ObjectReviver.Step], removesLost: Bool = false) async throws {
+        try await reviver.repair(steps, saved: saved, removesLost: removesLost) { step, outcome in
+            if outcome != .changed { report(step.old.name, outcome) }
         }
     }
 }

@@ -79,67 +79,6 @@ struct ChunkWriter {
         if !BucketError.mayHaveChangedName(error) { bucket.free(extents) }
     }
 
-    /// Stores an object's bytes anew, even from deleted chunks, and has its record replace `current`.
-    ///
-    /// New ids are out of reach of the deletes that may still be under way for the old ones.
-    /// Returns `false` if a client has changed the name meanwhile.
-    static func rewrite(
-        _ old: NameRecord, from saved: SavedChunks?, replacing current: NameRecord?,
-        in bucket: BucketHandle
-    ) async throws -> Bool {
-        var new = old
-        new.tag = bucket.environment.random()
-        new.extents = try await copyChunks(of: old, from: saved, in: bucket)
-        assert(new.contentSize == old.contentSize, "a rewritten object has all its bytes")
-        // The tag tells a mirror that this change is a repair, and not a client's.
-        if current != nil, let tag = new.repairTag { new.tag = tag }
-        return try await install(new, replacing: current, in: bucket)
-    }
-
-    /// Has an object's record replace exactly `current`, and deletes the chunks that only the loser has.
-    static func install(_ new: NameRecord, replacing current: NameRecord?, in bucket: BucketHandle)
-        async throws -> Bool
-    {
-        let present = current?.extents ?? []
-        do {
-            if try await bucket.records.swap(RecordKey.object(new.name), from: current, to: new) {
-                bucket.free(present, except: new.extents)
-                return true
-            }
-        } catch {
-            if !BucketError.mayHaveChangedName(error) { bucket.free(new.extents, except: present) }
-            throw error
-        }
-        bucket.free(new.extents, except: present)
-        return false
-    }
-
-    /// Copies an object part by part, so that a get by part number still finds the same bytes.
-    static func copyChunks(
-        of record: NameRecord, from saved: SavedChunks?, in bucket: BucketHandle
-    ) async throws -> [Extent] {
-        let parts = Dictionary(grouping: record.extents, by: \.part).sorted { $0.key < $1.key }
-        var copies: [Extent] = []
-        var start: UInt64 = 0
-        for (part, extents) in parts {
-            let range = start..<extents.reduce(start) { $0 + UInt64($1.size) }
-            start = range.upperBound
-            var writer = ChunkWriter(bucket)
-            do {
-                let reader = try await ObjectReader(range, of: record, in: bucket, from: saved)
-                for var extent in try await writer.write(reader, as: .part).extents {
-                    extent.part = part
-                    copies.append(extent)
-                }
-            } catch {
-                writer.abandon(after: error)
-                bucket.free(copies)
-                throw error
-            }
-        }
-        return copies
-    }
-
     /// Stores the bytes, and returns a record of them, which the caller has to install or abandon.
     mutating func write(_ source: any ObjectSource, as kind: NameRecord.Kind) async throws
         -> NameRecord
@@ -293,10 +232,8 @@ extension BucketHandle {
     ///
     /// A failure only wastes space until the next sweep, so a volume that does not answer is skipped.
     /// That sweep is told how many chunks to expect, except for those that `mayNotExist`.
-    func free(_ extents: [Extent], except kept: [Extent] = [], mayNotExist: Bool = false) {
-        guard !extents.isEmpty else { return }
-        let kept = Set(kept.map(\.first))
-        let unused = extents.filter { $0.size > 0 && !kept.contains($0.first) }
+    func free(_ unused: [Extent], mayNotExist: Bool = false) {
+        guard !unused.isEmpty else { return }
         let undeleted = mayNotExist ? nil : cache.undeleted
         let total = unused.chunkCount
         undeleted?.begin(total, in: self)

@@ -58,8 +58,8 @@ package struct Expiry: Sendable {
         else { return false }
         guard let upload else {
             // A version that was stored meanwhile has a lifetime of its own.
-            return try await object.replace(
-                old, if: { _ in }, by: { $0?.tag == old.tag ? nil : $0 }) == nil
+            return try await object.commit(
+                over: old, cause: .expiry, by: { $0?.tag == old.tag ? nil : $0 }) == nil
         }
         do {
             try await MultipartUpload(upload, of: object).abort()

@@ -204,7 +204,7 @@ package struct MultipartUpload: Sendable {
             // A mirror's takeover or a restore can revive an upload whose chunks an object has already,
             // so even an abort spares the chunks of the present object.
             let kept = used.isEmpty ? try await bucket.records.read(object.key)?.ownedChunks : used
-            bucket.free(parts.flatMap(\.record.ownedChunks), except: kept ?? [])
+            bucket.free(parts.flatMap(\.record.ownedChunks).subtracting(kept ?? []))
             for batch in parts.batches(of: Self.removalWindow) {
                 try await withThrowingTaskGroup { group in
                     for part in batch {

@@ -83,7 +83,7 @@ final class ObjectRestorer: Sendable {
     private func repair(_ bucket: BucketHandle) -> BucketRepair {
         BucketRepair(bucket, isDryRun: options.isDryRun, saved: savedChunks) {
             [self] name, outcome in
-            guard outcome == .lost else { return findings.withLock { $0.restored += 1 } }
+            guard outcome.isLost else { return findings.withLock { $0.restored += 1 } }
             findings.withLock { findings in
                 findings.lost += 1
                 if let name { findings.lostKeys.insert(RecordKey.object(name)) }
@@ -216,16 +216,17 @@ final class ObjectRestorer: Sendable {
             let present = try await run.buckets.perform(in: bucket) {
                 try await $0.presentRecords(like: records)
             }
-            var wanted: [(record: NameRecord, current: NameRecord?)] = []
+            var wanted: [ObjectReviver.Step] = []
             var same: [NameRecord] = []
             for (key, record) in zip(batch, records) {
                 switch present[record.name] {
-                case nil where adds(key): wanted.append((record, nil))
+                case nil where adds(key): wanted.append(ObjectReviver.Step(record, over: nil))
                 case nil: left.absent += 1
                 case let current?
                 where current.etag == record.etag && current.metadata == record.metadata:
                     if checksData { same.append(current) }
-                case let current? where overwrites: wanted.append((record, current))
+                case let current? where overwrites:
+                    wanted.append(ObjectReviver.Step(record, over: current))
                 default: left.changed += 1
                 }
             }

@@ -41,16 +41,18 @@ struct SavedRecords: Sendable {
 
     /// Pairs saved records with the present ones that still lack data, since clients may have replaced some.
     private func withLostVersions(_ records: [NameRecord], in handle: BucketHandle) async throws
-        -> [(record: NameRecord, current: NameRecord?)]
+        -> [ObjectReviver.Step]
     {
         let present = try await handle.presentRecords(like: records)
         let lost = Mutex(Set<[UInt8]?>())
         let check = BucketRepair(handle, isDryRun: true, saved: chunks) { name, outcome in
-            if outcome == .lost { lost.withLock { _ = $0.insert(name) } }
+            if outcome.isLost { lost.withLock { _ = $0.insert(name) } }
         }
         try await check.check(Array(present.values))
         let names = lost.withLock { $0 }
-        return records.filter { names.contains($0.name) }.map { ($0, present[$0.name]) }
+        return records.filter { names.contains($0.name) }.map {
+            ObjectReviver.Step($0, over: present[$0.name])
+        }
     }
 }
 

@@ -65,8 +65,8 @@ struct BucketAftercare {
                     // The finding comes first, so that it stands if the check fails or is interrupted.
                     if expectsLosses { await SweepRecord.noteCheck(of: bucket, hasLosses: true) }
                     let repair = BucketRepair(bucket, isDryRun: false) { object, outcome in
-                        if outcome == .lost { lost.withLock { $0 += 1 } }
-                        if outcome == .lost, expectsLosses { return }
+                        if outcome.isLost { lost.withLock { $0 += 1 } }
+                        if outcome.isLost, expectsLosses { return }
                         Terminal.error(
                             "weed: bucket \(name): \(ObjectSelection.quoted(object)) is \(outcome)")
                     }

@@ -35,7 +35,7 @@ struct BucketCheckCommand: Previewable, Sendable {
     }
 
     /// Returns the number of objects that were checked, if all were.
-    private func perform(isDryRun: Bool, report: @escaping BucketRepair.Report) throws -> Int? {
+    private func perform(isDryRun: Bool, report: @escaping ObjectReviver.Report) throws -> Int? {
         try BucketSession(admin).run(in: name) { bucket in
             try await BucketRepair(bucket, isDryRun: isDryRun, report: report)
                 .checkAndReport(removesLost: removesLost)
@@ -58,7 +58,7 @@ struct BucketCheckCommand: Previewable, Sendable {
         Terminal.error(
             "weed: " + (checked.map { "\($0) checked, \(found[.removed] ?? 0) removed, " } ?? "")
                 + "\(found[.restored] ?? 0) restored")
-        guard let lost = found[.lost] else { return }
+        guard let lost = found[.lost()] else { return }
         if checked == nil { Terminal.error("weed: \(Self.unchecked)") }
         throw CommandFailure(
             "\(Quantity.count(lost, "object")) cannot be read: bring back missing servers or restore "

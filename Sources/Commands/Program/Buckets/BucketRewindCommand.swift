@@ -5,7 +5,6 @@ import ClusterClient
 import ClusterCommands
 import CommandSupport
 import Flags
-import Locks
 import Model
 import Platform
 import ReplicaControl
@@ -154,7 +153,7 @@ struct BucketRewindCommand: Previewable, Sendable {
                 + "with -vacuumIntervalSeconds=0 and add -force")
     }
 
-    private func perform(isDryRun: Bool, report: @escaping BucketRewind.Report) throws
+    private func perform(isDryRun: Bool, report: @escaping ObjectReviver.Report) throws
         -> BucketRewind.Summary
     {
         let storage = try? BucketStorageState.read(BucketSession.bucket(name), at: admin.masters)
@@ -195,37 +194,12 @@ struct BucketRewindCommand: Previewable, Sendable {
     }
 
     func preview(_ preview: Preview) throws {
-        _ = try perform(isDryRun: true) { name, outcome in
-            preview.add(ObjectSelection.quoted(name)) {
-                guard case .lost(let reason) = outcome else { return "would be restored" }
-                throw CommandFailure("cannot be brought back: \(reason)")
-            }
-        }
+        _ = try perform(isDryRun: true) { RepairOutput.add($0, $1, to: preview) }
     }
 
     func run() throws {
-        let isJSON = admin.format == .json
-        let separator = Mutex("")
-        if isJSON { Terminal.out("[") }
-        defer { if isJSON { Terminal.out("]") } }
-        let summary = try perform(isDryRun: false) { name, outcome in
-            let (status, reason): (String, String?) =
-                switch outcome {
-                case .restored: ("restored", nil)
-                case .lost(let reason): ("lost", reason)
-                case .changed: ("changed", "a client has changed it during the rewind")
-                }
-            guard isJSON else {
-                let text = status + (reason.map { ": \($0)" } ?? "")
-                return Terminal.out(Terminal.line("\(ObjectSelection.quoted(name)): \(text)"))
-            }
-            var json = JSONWriter()
-            json.object {
-                if let name { $0.field("name", String(decoding: name, as: UTF8.self)) }
-                $0.field("status", status)
-                if let reason { $0.field("reason", reason) }
-            }
-            Terminal.out(separator.withLock { exchange(&$0, with: ",") } + json.text)
+        let (summary, _) = try RepairOutput.print(isJSON: admin.format == .json) {
+            try perform(isDryRun: false, report: $0)
         }
         Terminal.error("weed: \(summary.restored) restored")
         var problems: [String] = []

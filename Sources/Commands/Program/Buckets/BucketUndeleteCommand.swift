@@ -47,7 +47,7 @@ struct BucketUndeleteCommand: Previewable, Sendable {
     }
 
     /// Returns why some objects may have been missed, if they may.
-    private func perform(isDryRun: Bool, report: @escaping BucketRepair.Report) throws -> String? {
+    private func perform(isDryRun: Bool, report: @escaping ObjectReviver.Report) throws -> String? {
         try BucketSession(admin).run(in: name) { bucket in
             let now = UInt64(WallClock.seconds)
             let since = now - min(now, within?.seconds ?? 0)
@@ -87,7 +87,7 @@ struct BucketUndeleteCommand: Previewable, Sendable {
             try perform(isDryRun: false, report: $0)
         }
         Terminal.error("weed: \(found[.restored] ?? 0) restored")
-        let lost = found[.lost].map {
+        let lost = found[.lost()].map {
             "the data of \(Quantity.count($0, "object")) has been vacuumed or lost"
         }
         let problems = [lost, doubt].compactMap(\.self)

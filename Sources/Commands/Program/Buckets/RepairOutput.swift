@@ -6,36 +6,44 @@ import Locks
 import Model
 import ReplicaControl
 
-/// Prints what a ``BucketRepair`` does with each name.
+/// Prints what an undelete, a check or a rewind does with each name.
 enum RepairOutput {
     /// Runs a repair, prints a line or JSON object for each name, and counts the outcomes.
     static func print<Value>(
-        isJSON: Bool, _ repair: (@escaping BucketRepair.Report) throws -> Value
-    ) rethrows -> (result: Value, counts: [BucketRepair.Outcome: Int]) {
-        let counts = Mutex<[BucketRepair.Outcome: Int]>([:])
+        isJSON: Bool, _ repair: (@escaping ObjectReviver.Report) throws -> Value
+    ) rethrows -> (result: Value, counts: [ObjectReviver.Outcome: Int]) {
+        let counts = Mutex<[ObjectReviver.Outcome: Int]>([:])
         if isJSON { Terminal.out("[") }
         defer { if isJSON { Terminal.out("]") } }
         let result = try repair { name, outcome in
+            let reason: String? =
+                switch outcome {
+                case .restored, .removed: nil
+                case .lost(let reason): reason
+                case .changed: "a client has changed it during the rewind"
+                }
             var json = JSONWriter()
             json.object {
                 if let name { $0.field("name", String(decoding: name, as: UTF8.self)) }
-                $0.field("status", outcome.rawValue)
+                $0.field("status", outcome.description)
+                if let reason { $0.field("reason", reason) }
             }
+            let text = outcome.description + (reason.map { ": \($0)" } ?? "")
             let separator = counts.withLock { $0.isEmpty } ? "" : ","
-            counts.withLock { $0[outcome, default: 0] += 1 }
+            counts.withLock { $0[outcome.isLost ? .lost() : outcome, default: 0] += 1 }
             Terminal.out(
                 isJSON
                     ? separator + json.text
-                    : Terminal.line("\(ObjectSelection.quoted(name)): \(outcome)"))
+                    : Terminal.line("\(ObjectSelection.quoted(name)): \(text)"))
         }
         return (result, counts.withLock { $0 })
     }
 
     /// Adds a name's outcome to a dry run.
-    static func add(_ name: [UInt8]?, _ outcome: BucketRepair.Outcome, to preview: Preview) {
+    static func add(_ name: [UInt8]?, _ outcome: ObjectReviver.Outcome, to preview: Preview) {
         preview.add(ObjectSelection.quoted(name)) {
-            guard outcome != .lost else { throw CommandFailure("is lost") }
-            return "would be \(outcome)"
+            guard case .lost(let reason) = outcome else { return "would be \(outcome)" }
+            throw CommandFailure(reason.map { "cannot be brought back: \($0)" } ?? "is lost")
         }
     }
 }

@@ -6,14 +6,8 @@ import Model
 /// Each name changes as by a client's put on condition of the record that the plan has seen. A rewind
 /// therefore deletes no name, replaces no later change, and can be repeated or rewound in turn.
 package struct BucketRewind: Sendable {
-    /// What has become of a name, or in a dry run would.
-    package enum Outcome: Sendable, Equatable {
-        case restored
-        /// The version cannot be brought back, for this reason.
-        case lost(String)
-        /// A client has changed the name during the rewind, and that change stays.
-        case changed
-    }
+    private typealias Step = ObjectReviver.Step
+    private typealias Outcome = ObjectReviver.Outcome
 
     /// The counts of a rewind.
     package struct Summary: Sendable {
@@ -26,19 +20,6 @@ package struct BucketRewind: Sendable {
         package var bytes: UInt64 = 0
     }
 
-    /// Receives an outcome; damage may have taken the name.
-    package typealias Report = @Sendable (_ name: [UInt8]?, Outcome) -> Void
-
-    /// A version to bring back, and the record that it replaces.
-    private struct Step {
-        let old: NameRecord
-        let current: NameRecord?
-        /// Whether only the metadata has changed, so that the present chunks can stay.
-        let keepsChunks: Bool
-    }
-
-    /// The number of objects that are stored at a time.
-    private static let window = 16
     private static let damage = Outcome.lost("its record is damaged")
 
     private let history: BucketHistory
@@ -65,14 +46,14 @@ package struct BucketRewind: Sendable {
         return room
     }
 
-    package func run(isDryRun: Bool, report: Report) async throws -> Summary {
+    package func run(isDryRun: Bool, report: ObjectReviver.Report) async throws -> Summary {
         var summary = Summary()
         func note(_ name: [UInt8]?, _ outcome: Outcome, bytes: UInt64 = 0) {
             switch outcome {
             case .restored:
                 summary.restored += 1
                 summary.bytes += bytes
-            case .lost: summary.lost += 1
+            case .lost, .removed: summary.lost += 1
             case .changed: summary.changed += 1
             }
             report(name, outcome)
@@ -89,7 +70,8 @@ package struct BucketRewind: Sendable {
                 note(step.old.name, .lost("its data has been vacuumed or lost"))
                 return true
             }
-            try await perform(steps, isDryRun: isDryRun) { step, outcome in
+            try await ObjectReviver(bucket: bucket, isDryRun: isDryRun).rewind(steps) {
+                step, outcome in
                 note(step.old.name, outcome, bytes: step.keepsChunks ? 0 : step.old.storedSize)
             }
         }
@@ -107,54 +89,15 @@ package struct BucketRewind: Sendable {
             return nil
         }
         guard !change.isDeleted, let current = change.last else {
-            return Step(old: old, current: nil, keepsChunks: false)
+            return Step(old, over: nil)
         }
         guard current.name == old.name else {
             fail(name, .lost("a newer object's name has the same hash"))
             return nil
         }
-        let step = Step(old: old, current: current, keepsChunks: old.hasContent(of: current))
+        var step = Step(old, over: current)
+        step.keepsChunks = old.hasContent(of: current)
         return step.keepsChunks && old.hasMetadata(of: current) ? nil : step
-    }
-
-    private func perform(_ steps: [Step], isDryRun: Bool, _ note: (Step, Outcome) -> Void)
-        async throws
-    {
-        guard !isDryRun else {
-            for step in steps { note(step, .restored) }
-            return
-        }
-        try await withThrowingTaskGroup(of: (Step, Outcome).self) { group in
-            for (position, step) in steps.enumerated() {
-                if position >= Self.window, let (done, outcome) = try await group.next() {
-                    note(done, outcome)
-                }
-                group.addTask {
-                    let outcome = try await restore(step)
-                    return (step, outcome)
-                }
-            }
-            for try await (done, outcome) in group { note(done, outcome) }
-        }
-    }
-
-    private func restore(_ step: Step) async throws -> Outcome {
-        let bucket = bucket.renewed()
-        var new = step.old
-        do {
-            if step.keepsChunks, let current = step.current {
-                new.extents = current.extents
-            } else {
-                new.extents = try await ChunkWriter.copyChunks(of: step.old, from: nil, in: bucket)
-            }
-        } catch let error as BucketError where error.kind == .failed {
-            return .lost("its data cannot be copied: \(error)")
-        }
-        // A rewind is a client's change, which caches, expiry and a mirror have to take for new.
-        new.tag = bucket.environment.random()
-        new.modified = bucket.environment.wallClock
-        return try await ChunkWriter.install(new, replacing: step.current, in: bucket)
-            ? .restored : .changed
     }
 }
 

@@ -28,7 +28,7 @@ final class RewindChecker: @unchecked Sendable {
     func rewind(
         _ client: GatewayClient, to time: Ticks, prefix: [UInt8] = [], isExact: Bool = false
     )
-        async throws -> [[UInt8]?: BucketRewind.Outcome]
+        async throws -> [[UInt8]?: ObjectReviver.Outcome]
     {
         let bucket = client.bucket.name
         let began = world.now
@@ -47,7 +47,7 @@ final class RewindChecker: @unchecked Sendable {
                 "rewinds refused for a \(period.upperBound > history.beginning ? "gap" : "vacuum")")
         }
         world.tell("\(bucket) is rewound to \(time)")
-        let outcomes = Box<[[UInt8]?: BucketRewind.Outcome]>([:])
+        let outcomes = Box<[[UInt8]?: ObjectReviver.Outcome]>([:])
         let summary = try await BucketRewind(
             history, to: nanoseconds, prefix: prefix, isExact: isExact
         ).run(isDryRun: false) { outcomes.value[$0] = $1 }

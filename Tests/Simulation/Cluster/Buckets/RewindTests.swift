@@ -133,7 +133,7 @@ private let data: VolumeID = 2
             try run.expect(run.reach() < time)
             try run.vacuum(data)
             try run.expect(run.reach() > time)
-            let lost = BucketRewind.Outcome.lost("its data has been vacuumed or lost")
+            let lost = ObjectReviver.Outcome.lost("its data has been vacuumed or lost")
             try run.expect(run.rewind(to: time) == [name: lost, other: .restored])
             try run.expect(run.versions(of: name, other) == [3, 2])
             let record = try run.world.finish {
@@ -219,8 +219,8 @@ extension BucketScript {
         return world.now - second
     }
 
-    fileprivate func rewind(to time: Ticks) throws -> [[UInt8]?: BucketRewind.Outcome] {
-        let outcomes = Box<[[UInt8]?: BucketRewind.Outcome]>([:])
+    fileprivate func rewind(to time: Ticks) throws -> [[UInt8]?: ObjectReviver.Outcome] {
+        let outcomes = Box<[[UInt8]?: ObjectReviver.Outcome]>([:])
         try perform(isPlanted: true) {
             outcomes.value = try await self.rewinds.rewind($0, to: time)
         }

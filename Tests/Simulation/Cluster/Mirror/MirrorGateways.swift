@@ -148,7 +148,7 @@ final class MirrorGateways: @unchecked Sendable {
                     let repair = BucketRepair(client.bucket, isDryRun: false) {
                         [self] object, outcome in
                         mirror.count("names \(outcome) after a command")
-                        if outcome == .lost { lost.insert(.init(bucket: name, name: object ?? [])) }
+                        if outcome.isLost { lost.insert(.init(bucket: name, name: object ?? [])) }
                     }
                     do {
                         if let time { _ = try await repair.dropUploads(begunBefore: time) }
