@@ -19,7 +19,6 @@ final class StartBuckets: Sendable {
     private let cache: BucketCache
     private let logger: Logger
     private let ready = Mutex<Set<BucketName>>([])
-    private let hasEnded = Mutex(false)
 
     /// Reads the flag, whose values may each be a list.
     static func read(_ flags: FlagReader, prefix: String) -> [String] {
@@ -51,12 +50,15 @@ final class StartBuckets: Sendable {
     /// Waits briefly for the buckets, and returns the task that goes on until all of them exist.
     func begin() async -> Task<Void, Never> {
         let deadline = ContinuousClock.now + Self.startTimeout
+        let timer = Task { try await Task.sleep(until: deadline) }
         let task = link.loop.spawn { [self] in
             await createAll(quietUntil: deadline)
-            hasEnded.withLock { $0 = true }
+            timer.cancel()
         }
-        while !names.isEmpty, !hasEnded.withLock({ $0 }), ContinuousClock.now < deadline {
-            guard (try? await Task.sleep(for: .milliseconds(10))) != nil else { break }
+        await withTaskCancellationHandler {
+            _ = await timer.result
+        } onCancel: {
+            timer.cancel()
         }
         return task
     }
