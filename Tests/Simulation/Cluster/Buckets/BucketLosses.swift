@@ -21,9 +21,12 @@ final class BucketLosses {
     /// The changes of one record, whose versions are tags, or 0 for none.
     private struct Changes {
         var appliedAt: [UInt64: Ticks] = [:]
-        /// When the latest acknowledged change was applied, before which all versions are superseded.
-        var floor: Ticks = -1
         var acknowledged: [(tag: UInt64, appliedAt: Ticks)] = []
+
+        /// Returns whether an acknowledged change was applied after a version, or that version never was.
+        func hasSuperseded(_ tag: UInt64) -> Bool {
+            acknowledged.contains { $0.appliedAt > (appliedAt[tag] ?? -1) }
+        }
     }
 
     private unowned let site: BucketSite
@@ -93,12 +96,12 @@ final class BucketLosses {
     }
 
     func noteAcknowledged(_ change: BucketChange, in volume: Volume, appliedAt: Ticks) {
-        guard let floor = changes[volume.id]?[change.id.key]?.floor, let bucket = volume.kind.bucket
+        guard let isFirst = changes[volume.id]?[change.id.key]?.acknowledged.isEmpty,
+            let bucket = volume.kind.bucket
         else { return }
-        changes[volume.id]?[change.id.key]?.floor = max(floor, appliedAt)
         changes[volume.id]?[change.id.key]?.acknowledged.append(
             (record(of: change)?.tag ?? 0, appliedAt))
-        if change.id.key == RecordKey.descriptor, floor < 0 { namesVolumes[bucket] = volume.id }
+        if change.id.key == RecordKey.descriptor, isFirst { namesVolumes[bucket] = volume.id }
     }
 
     func noteDeletion(of bucket: BucketName) { namesVolumes[bucket] = nil }
@@ -123,7 +126,7 @@ final class BucketLosses {
         else { return }
         for (key, known) in (changes[volume.id] ?? [:]).sorted(by: { $0.key < $1.key }) {
             let tag = server.peek(key, in: volume).flatMap { try? NameRecord(stored: $0) }?.tag ?? 0
-            guard (known.appliedAt[tag] ?? -1) < known.floor, key != RecordKey.sweep else {
+            guard known.hasSuperseded(tag), key != RecordKey.sweep else {
                 continue
             }
             if let name = name(of: key) {
@@ -151,15 +154,21 @@ final class BucketLosses {
     }
 
     /// Returns the tags of all records in a replica's data file, if an exception applies to its volume.
+    ///
+    /// A file that cannot be read to its end gives `nil`, because it does not prove that a tag is absent.
     func storedTags(of id: VolumeID, on server: Server) -> Set<UInt64>? {
         guard exceptions[id] != nil, let volume = server.volumes[id] else { return nil }
-        return server.outage.bypassed {
+        return server.outage.bypassed { () -> Set<UInt64>? in
             var tags = Set<UInt64>()
             var log = VolumeLog(volume)
-            while let step = try? log.read() {
-                if let record = log.data(of: step).flatMap({ try? NameRecord(decoding: $0) }) {
-                    tags.insert(record.tag)
+            do {
+                while let step = try log.read() {
+                    if let record = log.data(of: step).flatMap({ try? NameRecord(decoding: $0) }) {
+                        tags.insert(record.tag)
+                    }
                 }
+            } catch {
+                return nil
             }
             return tags
         }

@@ -55,11 +55,14 @@ final class RewindChecker: @unchecked Sendable {
         world.coverage.count("names restored by a rewind", summary.restored)
         world.coverage.count("names that a rewind reports as lost", summary.lost)
         world.coverage.count("names changed during a rewind", summary.changed)
-        // An outcome without a name tells the operator that any name may be missing.
-        guard outcomes.value[nil] == nil else { return outcomes.value }
         for name in site.checker.names(in: bucket)
         where (isExact ? name == prefix : name.starts(with: prefix)) && outcomes.value[name] == nil
         {
+            // An outcome without a name covers only the names that damage can have hidden.
+            if outcomes.value[nil] != nil, watched.damageMayHide(name) {
+                world.coverage.count("names that damage may hide from a rewind")
+                continue
+            }
             claims.append(
                 Claim(
                     name: .init(bucket: bucket, name: name), time: time, version: nil,
@@ -111,6 +114,12 @@ private final class WatchedRewind: BucketEnvironment, @unchecked Sendable {
     /// The tags in the data file of each replica that has sent its history under an exception.
     private var storedTags: [String: Set<UInt64>?] = [:]
     private var namesVolume: VolumeID = 0
+    /// The key of each record in the history that a server has sent, by its offset.
+    private var keys: [String: [UInt64: NeedleKey]] = [:]
+    /// The keys of the records that a server could not read.
+    private var damagedKeys = Set<NeedleKey>()
+    /// Whether a server has met damage that does not show its key.
+    private var hasKeylessDamage = false
 
     init(_ request: GatewayRequest, _ bucket: BucketName, noteInstall: @escaping Install) {
         self.request = request
@@ -137,12 +146,35 @@ private final class WatchedRewind: BucketEnvironment, @unchecked Sendable {
                 message, to: server, timeout: timeout, silenceTimeout: silenceTimeout)
             for record in reply.records { versions[record.tag] = version(of: record) }
             if case .scanHistory = message.operation { noteHistory(of: message.volume, on: server) }
+            try noteDamage(in: reply, to: message.operation, from: server)
             change?.end(.acknowledged, at: site.world.now)
             return reply
         } catch {
             change?.end(error.kind == .unknown ? .unknown : .refused, at: site.world.now)
             throw error
         }
+    }
+
+    private func noteDamage(
+        in reply: HostReply, to operation: HostRequest.Operation, from server: String
+    ) throws(BucketError) {
+        switch operation {
+        case .scanHistory:
+            for entry in try HistoryPage(decoding: reply.bytes).entries {
+                if entry.kind == .damage { hasKeylessDamage = true }
+                guard [.version, .damagedVersion].contains(entry.kind) else { continue }
+                keys[server, default: [:]][entry.offset] = entry.key
+            }
+        case .readPast(let offsets, _):
+            let tried = offsets.prefix(reply.next.map { Int($0) } ?? offsets.count)
+            let unread = Set(tried).subtracting(reply.keys)
+            damagedKeys.formUnion(unread.compactMap { keys[server]?[$0] })
+        default: break
+        }
+    }
+
+    func damageMayHide(_ name: [UInt8]) -> Bool {
+        hasKeylessDamage || damagedKeys.contains(RecordKey.object(name))
     }
 
     private func noteHistory(of id: VolumeID, on address: String) {
