@@ -4,8 +4,6 @@ import Model
 
 /// Finds the objects that a bucket has lost or deleted, and has an ``ObjectReviver`` bring them back.
 package struct BucketRepair: Sendable {
-    private static let keysPerRequest = 1 << 14
-
     private let bucket: BucketHandle
     private let isDryRun: Bool
     private let saved: SavedChunks?
@@ -125,23 +123,7 @@ package struct BucketRepair: Sendable {
 
     /// Returns the records that have a chunk which is deleted, absent or known to be damaged.
     private func lackingData(_ records: [NameRecord]) async throws -> [NameRecord] {
-        var wanted: [VolumeID: [NeedleKey]] = [:]
-        for extent in records.lazy.flatMap(\.ownedChunks) {
-            wanted[extent.first.volume, default: []] += extent.keys
-        }
-        var missing: [VolumeID: Set<NeedleKey>] = [:]
-        for volume in try await bucket.dataVolumes().intersection(wanted.keys).sorted() {
-            for batch in (wanted[volume] ?? []).sorted().batches(of: Self.keysPerRequest) {
-                missing[volume, default: []].formUnion(
-                    try await bucket.call(.findMissing(Array(batch)), data: volume).keys)
-            }
-        }
-        func lacksFiles(_ extent: Extent) -> Bool {
-            // Only the volumes in the catalog were asked, so any other one is gone.
-            guard let absent = missing[extent.first.volume] else { return true }
-            return !absent.isDisjoint(with: extent.keys)
-        }
-        return records.filter { $0.ownedChunks.contains(where: lacksFiles) }
+        records.filter(try await AbsentChunks(.missing, of: records, in: bucket).affect)
     }
 
     /// Stores the bytes of each old record anew; a name that a client has changed meanwhile is not reported.

@@ -63,7 +63,8 @@ package struct BucketRewind: Sendable {
             history, at: time, keys: isExact ? key...key : RecordKey.objects, prefix: prefix)
         try await plan.forEachBatch { changes in
             var steps = changes.compactMap { step(for: $0) { note($0, $1) } }
-            let dropped = try await DroppedChunks(
+            let dropped = try await AbsentChunks(
+                .dropped,
                 of: steps.lazy.filter { !$0.keepsChunks }.map(\.old), in: bucket)
             steps.removeAll { step in
                 guard !step.keepsChunks, dropped.affect(step.old) else { return false }

@@ -48,7 +48,8 @@ package struct PastRecord: Sendable {
         }
         let current = try await object.find()?.tag
         let ordered = versions.sorted { ($0.value.time, $0.key) < ($1.value.time, $1.key) }
-        let dropped = try await DroppedChunks(
+        let dropped = try await AbsentChunks(
+            .dropped,
             of: ordered.compactMap(\.value.record), in: history.bucket)
         let all =
             ordered.map { tag, version in

@@ -51,7 +51,8 @@ package struct RewindReach: Sendable {
     ) async throws {
         for batch in versions.batches(of: BucketHistory.batch) {
             let records = try await member.pastRecords(at: batch.map(\.offset))
-            let dropped = try await DroppedChunks(
+            let dropped = try await AbsentChunks(
+                .dropped,
                 of: batch.lazy.compactMap { records[$0.offset] }, in: bucket)
             for version in batch where records[version.offset].map(dropped.affect) != false {
                 earliest = max(earliest, version.end)
