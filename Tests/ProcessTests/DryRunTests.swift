@@ -137,6 +137,46 @@ import Testing
         #expect(Set(Self.names(below: Weed.command)).symmetricDifference(Self.exempt) == previewed)
     }
 
+    /// Runs a command's dry run and then the command, and expects the same exit code from both.
+    @discardableResult
+    private func runBoth(_ command: String, _ arguments: String, code: Int32) throws -> (
+        preview: String, real: String
+    ) {
+        (
+            try run("\(command) -dryRun \(arguments)", code: code),
+            try run("\(command) \(arguments)", code: code)
+        )
+    }
+
+    @Test func `a dry run and the real run choose the same volumes`() throws {
+        let first = try cluster.server(0)
+        let second = try cluster.server(1)
+        try run("volume grow -collection=a -node=\(first)")
+        try run("volume grow -collection=b -replication=001")
+
+        // Volume 1 is not on that server, which must not keep the command from volume 2.
+        let mark = try runBoth("volume mark", "-readonly -node=\(second) 1-2", code: 1)
+        #expect(mark.preview.contains("volume 2: would be marked read-only on \(second)"))
+        #expect(mark.real.contains("volume 2 on \(second): read-only"), "\(mark)")
+        try run("volume mark -writable 2")
+
+        // There is no volume 9, which must not hide that the other replica is deleted.
+        let replica = try runBoth("volume delete", "-yes -node=\(second) 2 9", code: 1)
+        #expect(replica.preview.contains("volume 2: would be deleted on \(second)"), "\(replica)")
+        #expect(replica.real.contains("volume 2 on \(second): deleted"), "\(replica)")
+    }
+
+    @Test func `a dry run fails if the real run needs the HTTP API that the leader lacks`() throws {
+        let closed = try AdminCluster(servers: 2, master: "-disableHttp")
+        #expect(try closed.run("volume grow").code == 0)
+        for command in ["delete -yes", "replication 001", "move", "move -disk=ssd"] {
+            for flag in ["-dryRun", ""] {
+                let result = try closed.run("volume \(command) \(flag) 1")
+                #expect(result.code == 1 && result.errors.contains("-disableHttp"), "\(result)")
+            }
+        }
+    }
+
     private func previewFiles(kept: String, deleted: String, lost: String) throws {
         let backup = "-dir=\(root)/backup"
         try preview("upload", "\(root)/upload.txt", says: "would be uploaded")

@@ -48,6 +48,15 @@ package struct AdminSession: Sendable {
         }
     }
 
+    /// Like ``with(_:patience:_:)``, for a `body` that can throw any error.
+    package static func running<Value: Sendable>(
+        _ masters: MasterList, _ body: @escaping @Sendable (AdminSession) async throws -> Value
+    ) throws(ClientFailure) -> Value {
+        try with(masters) { cluster async throws(ClientFailure) in
+            try await ClientFailure.catching { try await body(cluster) }
+        }
+    }
+
     private static func awaitLeader(_ client: ClusterClient, _ patience: Duration?)
         async throws(ClientFailure)
         -> PeerAddress

@@ -66,6 +66,19 @@ extension AdminSession {
         }
     }
 
+    /// Like ``perform(_:_:isDone:)``, but the error begins with `failure`, such as `not moved`.
+    @discardableResult
+    package func perform(
+        _ request: OperatorRequest, _ id: VolumeID, orElse failure: String,
+        isDone: (CatalogVolume?) -> Bool = { _ in false }
+    ) async throws(ClientFailure) -> ListedJob? {
+        do throws(JobFailure) {
+            return try await perform(request, id, isDone: isDone)
+        } catch {
+            throw ClientFailure("\(failure): \(error.text)")
+        }
+    }
+
     private struct Refusal: Decodable { var cause: Reported<CauseName> }
 
     /// Sends a query to `/vol/job`, and throws the leader's error if `read` finds no reply.

@@ -18,12 +18,8 @@ extension AdminSession {
     package func accept(_ id: VolumeID, on node: PeerAddress? = nil) async throws(ClientFailure)
         -> ListedJob?
     {
-        do throws(JobFailure) {
-            return try await perform(.accept(node: node?.http), id) {
-                $0.map { !$0.lacksMembers && !$0.members.isEmpty } ?? false
-            }
-        } catch {
-            throw ClientFailure("not accepted: \(error.text)")
+        try await perform(.accept(node: node?.http), id, orElse: "not accepted") {
+            $0.map { !$0.lacksMembers && !$0.members.isEmpty } ?? false
         }
     }
 

@@ -12,10 +12,12 @@ package typealias BucketCheck = @Sendable (MasterList, [BucketName]) -> Void
 /// The catalog counts such a loss as settled, but the bucket's names still refer to the files.
 struct BucketsAtStake {
     private let masters: MasterList
+    private let check: BucketCheck
     private let before: [CatalogVolume]
 
-    init(_ ids: [VolumeID], _ masters: MasterList) throws {
+    init(_ ids: [VolumeID], _ masters: MasterList, check: @escaping BucketCheck) throws {
         self.masters = masters
+        self.check = check
         before =
             ids.isEmpty
             ? []
@@ -33,7 +35,7 @@ struct BucketsAtStake {
     }
 
     /// Has the buckets checked whose volumes have changed, even if the command has failed for others.
-    func review(with check: BucketCheck) {
+    func review() {
         guard !before.isEmpty else { return }
         let changed = try? AdminSession.with(masters) {
             [before] cluster async throws(CommandFailure) in

@@ -92,7 +92,9 @@ enum CollectionCommand {
         }
 
         func preview(_ preview: Preview) throws {
-            for volume in try volumes() {
+            let found = try volumes()
+            try AdminSession.running(admin.masters) { try await $0.checkUnlocked() }
+            for volume in found {
                 preview.add(volume: volume.id) {
                     "would be deleted with collection \(name) (\(volume.contents))"
                 }

@@ -104,7 +104,7 @@ struct DrainCommand: Previewable {
 
     func preview(_ preview: Preview) throws {
         guard let place = text.flatMap({ DrainPlace($0) }) else { return }
-        try AdminSession.reading(admin.masters) { cluster in
+        try AdminSession.running(admin.masters) { cluster in
             let drain = try await cluster.client.ask(MoveReports.Drains.self, "GET", "/vol/drains")
                 .drains
                 .first { $0.node == place.node && place.isDirectory($0.directory) }

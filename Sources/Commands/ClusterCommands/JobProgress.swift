@@ -56,10 +56,10 @@ extension Outcomes {
     /// Like ``record(each:on:_:)``, with the progress of the volumes' jobs under `label`.
     func record(
         jobs label: String, of ids: [VolumeID], _ cluster: AdminSession,
-        _ body: @escaping @Sendable (VolumeID) async throws(CommandFailure) -> String
+        _ body: @escaping @Sendable (VolumeID) async throws -> String
     ) async {
         try? await JobProgress.showing(label, of: ids, cluster.client) { progress in
-            await record(each: ids) { id async throws(CommandFailure) in
+            await record(each: ids) { id in
                 defer { progress.advance() }
                 return try await body(id)
             }

@@ -1,22 +1,13 @@
 package import AdminClient
 import AdminDocuments
 package import ClusterClient
-package import CommandSupport
+import CommandSupport
 import Model
 import ReplicaControl
 import WireMessages
 
 /// The read-only requests that the dry runs of several commands share.
 extension AdminSession {
-    /// Runs `body` with a session, and converts its errors to command failures.
-    package static func reading(
-        _ masters: MasterList, _ body: @escaping @Sendable (AdminSession) async throws -> Void
-    ) throws(CommandFailure) {
-        try with(masters) { cluster async throws(CommandFailure) in
-            try await CommandFailure.catching { try await body(cluster) }
-        }
-    }
-
     /// Has the leader plan a job, and returns the line that `describe` makes of the plan.
     ///
     /// Throws the leader's refusal. SeaweedFS gives no plan, and the line then says so.

@@ -5,57 +5,56 @@ import CommandSupport
 import Model
 import ReplicaControl
 
-/// Implements `weed volume delete -unlistedShards`.
-struct UnlistedShards {
-    let admin: AdminFlags
-    let ids: [VolumeID]
-
-    func preview(_ preview: Preview) throws {
-        try AdminSession.reading(admin.masters) { cluster in
-            try await cluster.requireJobs()
-            for id in ids {
-                await preview.ask(volume: id) {
-                    guard try await !cluster.plan(.discardShards, id).steps.isEmpty else {
-                        return nil
-                    }
-                    return "would lose \(try await Self.summary(of: [id], cluster))"
-                }
-            }
-        }
+/// `weed volume delete -unlistedShards`.
+struct UnlistedShards: VolumeChange {
+    /// A volume, and those of its unlisted shards that are connected.
+    struct Target: VolumeTarget {
+        let id: VolumeID
+        let shards: [ListedEncoding.Shard]
     }
 
-    func delete(isConfirmed: Bool) throws {
-        let summary = try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
-            try await cluster.requireJobs()
-            return try await Self.summary(of: ids, cluster)
+    let admin: AdminFlags
+    let selection: ClusterVolumes
+    let isConfirmed: Bool
+
+    func check() throws { try selection.checkNamedByID() }
+
+    func plan(_ cluster: AdminSession) async throws -> [Target] {
+        let ids = try await selection.ids(in: cluster)
+        try await cluster.requireJobs()
+        var shards: [VolumeID: [ListedEncoding.Shard]] = [:]
+        for volume in try await cluster.client.volumesWithShards(ids.count == 1 ? ids[0] : nil) {
+            let unlisted = (volume.encodings ?? []).filter { $0.state == .unlisted }
+            shards[volume.volume] = unlisted.flatMap { $0.shards ?? [] }
         }
+        return ids.map { Target(id: $0, shards: shards[$0] ?? []) }
+    }
+
+    func describe(_ target: Target, _ cluster: AdminSession) async throws -> String? {
+        guard try await !cluster.plan(.discardShards, target.id).steps.isEmpty else { return nil }
+        return "would lose \(try summary(of: [target]))"
+    }
+
+    func confirm(_ targets: [Target]) throws {
+        let ids = targets.map(\.id)
         try Confirmation.ask(
-            "volume\(ids.count == 1 ? "" : "s") \(ids.ranges): \(summary)", isGiven: isConfirmed)
-        let outcomes = Outcomes(admin.format)
-        try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
-            await outcomes.record(each: ids) { id async throws(CommandFailure) in
-                do throws(JobFailure) {
-                    return try await cluster.perform(.discardShards, id)?.remark
-                        ?? "unlisted shards deleted"
-                } catch {
-                    throw CommandFailure("not deleted: \(error.text)")
-                }
-            }
+            "volume\(ids.count == 1 ? "" : "s") \(ids.ranges): \(summary(of: targets))",
+            isGiven: isConfirmed)
+    }
+
+    func perform(_ targets: [Target], _ cluster: AdminSession, _ outcomes: Outcomes) async {
+        await outcomes.record(each: targets.map(\.id)) { id in
+            let job = try await cluster.perform(.discardShards, id, orElse: "not deleted")
+            return job?.remark ?? "unlisted shards deleted"
         }
-        try outcomes.finish()
     }
 
     /// Describes the volumes' unlisted shards, or throws if they have none.
-    private static func summary(of ids: [VolumeID], _ cluster: AdminSession)
-        async throws(CommandFailure) -> String
-    {
-        let wanted = Set(ids)
-        let shards = try await cluster.client.volumesWithShards(ids.count == 1 ? ids[0] : nil)
-            .filter { wanted.contains($0.volume) }.flatMap { $0.encodings ?? [] }
-            .filter { $0.state == .unlisted }.flatMap { $0.shards ?? [] }
+    private func summary(of targets: [Target]) throws -> String {
+        let shards = targets.flatMap(\.shards)
         guard !shards.isEmpty else {
             throw CommandFailure(
-                "no connected server has an unlisted shard of volume \(ids.ranges)")
+                "no connected server has an unlisted shard of volume \(targets.map(\.id).ranges)")
         }
         let size = Quantity.size(shards.reduce(0) { $0 + $1.size })
         return "\(Quantity.count(shards.count, "unlisted shard")), \(size), on "

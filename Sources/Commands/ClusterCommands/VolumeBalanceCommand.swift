@@ -30,7 +30,7 @@ extension VolumeAdmin {
         var changesData: Bool { isNow }
 
         func preview(_ preview: Preview) throws {
-            try AdminSession.reading(admin.masters) { cluster in
+            try AdminSession.running(admin.masters) { cluster in
                 let found = try await cluster.client.ask(
                     MoveReports.OneBalance.self, "GET", "/vol/balance")
                 for server in found.balance.servers {

@@ -8,7 +8,7 @@ import ReplicaControl
 
 extension VolumeAdmin {
     /// `weed volume degrade`.
-    struct Degrade: Previewable {
+    struct Degrade: VolumeChange {
         static let command = Command(
             "degrade", "Let the last working disk of `weed server -eachDisk` take writes alone.",
             details: """
@@ -20,37 +20,12 @@ extension VolumeAdmin {
                 """, DryRun.option(Degrade.init))
 
         let admin: AdminFlags
+        let idleText: String? = "no volume waits for a second replica"
 
         init(_ flags: FlagReader) { admin = AdminFlags(flags, isDestructive: true) }
 
-        func preview(_ preview: Preview) throws {
-            try AdminSession.reading(admin.masters) { cluster in
-                for id in try await Degrade.stopped(cluster) {
-                    preview.add(volume: id) { "would take writes with one replica" }
-                }
-            }
-        }
-
-        func run() throws {
-            let outcomes = Outcomes(admin.format)
-            try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
-                await outcomes.record(
-                    jobs: "degrade", of: try await Degrade.stopped(cluster), cluster
-                ) {
-                    id async throws(CommandFailure) in
-                    try await Degrade.degrade(id, cluster)
-                }
-            }
-            if outcomes.isEmpty, admin.format == .text {
-                Terminal.out("no volume waits for a second replica")
-            }
-            try outcomes.finish()
-        }
-
         /// Returns the volumes that refuse writes for lack of a second replica.
-        private static func stopped(_ cluster: AdminSession) async throws(CommandFailure)
-            -> [VolumeID]
-        {
+        func plan(_ cluster: AdminSession) async throws -> [VolumeID] {
             try await cluster.requireJobs()
             let report = try await cluster.client.ask(ClusterReport.self, "GET", "/cluster/report")
             guard report.hasOneDiskLeft == true else {
@@ -64,17 +39,17 @@ extension VolumeAdmin {
             }.map(\.volume)
         }
 
-        private static func degrade(_ id: VolumeID, _ cluster: AdminSession)
-            async throws(CommandFailure) -> String
-        {
-            let volume = try await cluster.client.requireVolume(id)
-            if volume.lacksMembers { try await cluster.accept(id) }
-            do throws(JobFailure) {
-                try await cluster.perform(.degrade, id)
-            } catch {
-                throw CommandFailure("not changed: \(error.text)")
+        func describe(_ id: VolumeID, _ cluster: AdminSession) -> String? {
+            "would take writes with one replica"
+        }
+
+        func perform(_ ids: [VolumeID], _ cluster: AdminSession, _ outcomes: Outcomes) async {
+            await outcomes.record(jobs: "degrade", of: ids, cluster) { id in
+                let volume = try await cluster.client.requireVolume(id)
+                if volume.lacksMembers { try await cluster.accept(id) }
+                try await cluster.perform(.degrade, id, orElse: "not changed")
+                return "takes writes with one replica, until a second disk works"
             }
-            return "takes writes with one replica, until a second disk works"
         }
     }
 }

@@ -8,7 +8,7 @@ import WireMessages
 
 extension VolumeAdmin {
     /// `weed volume delete`.
-    struct Delete: Previewable {
+    struct Delete: VolumeChange {
         static func command(_ checkBuckets: @escaping BucketCheck) -> Command {
             Command(
                 "delete", "Delete volumes and all their files, or a single replica.",
@@ -22,7 +22,7 @@ extension VolumeAdmin {
                     the files are deleted permanently, after confirmation or with -yes; \
                     replicas on disconnected servers are deleted when those return. To delete a whole \
                     collection, use `weed collection delete`.
-                    """, DryRun.option { Delete($0, checkBuckets) })
+                    """, DryRun.option { Delete($0, checkBuckets).task })
         }
 
         let admin: AdminFlags
@@ -30,10 +30,11 @@ extension VolumeAdmin {
         let isUnlistedShards: Bool
         let isConfirmed: Bool
         let selection: ClusterVolumes
-        private let checkBuckets: BucketCheck
+        let bucketCheck: BucketCheck?
+        let needsLock = true
 
         init(_ flags: FlagReader, _ checkBuckets: @escaping BucketCheck) {
-            self.checkBuckets = checkBuckets
+            bucketCheck = checkBuckets
             admin = AdminFlags(flags, isDestructive: true)
             node = flags.node("node", "Delete only the replicas on this volume server (host:port).")
             isUnlistedShards = flags.isOn(
@@ -43,6 +44,16 @@ extension VolumeAdmin {
             selection = ClusterVolumes(flags)
         }
 
+        /// The task that the flags ask for; this type itself deletes whole volumes.
+        private var task: any Previewable {
+            if let node, !isUnlistedShards {
+                return ReplicaDeletion(
+                    admin: admin, selection: selection, node: node, isConfirmed: isConfirmed)
+            }
+            guard isUnlistedShards, node == nil else { return self }
+            return UnlistedShards(admin: admin, selection: selection, isConfirmed: isConfirmed)
+        }
+
         func check() throws {
             try selection.checkNamedByID()
             guard node == nil || !isUnlistedShards else {
@@ -50,162 +61,63 @@ extension VolumeAdmin {
             }
         }
 
-        func preview(_ preview: Preview) throws {
-            let ids = try selection.ids(admin.masters)
-            if isUnlistedShards {
-                return try UnlistedShards(admin: admin, ids: ids).preview(preview)
+        func plan(_ cluster: AdminSession) async throws -> [ListedVolume] {
+            let ids = try await selection.ids(in: cluster)
+            // Only a job can delete SeaweedFS's shards.
+            let hasJobs = try await cluster.hasJobs()
+            let volumes = try await cluster.volumes(
+                named: ids, includingLost: true, includingUnconverted: hasJobs)
+            return await cluster.refreshed(volumes)
+        }
+
+        func describe(_ volume: ListedVolume, _ cluster: AdminSession) async throws -> String? {
+            try await cluster.planned(.job(.delete, volume.id)) { _ in
+                "would be deleted (\(volume.contents))"
             }
-            try AdminSession.reading(admin.masters) { cluster in
+        }
+
+        func confirm(_ volumes: [ListedVolume]) throws {
+            try Confirmation.ask(Delete.summary(volumes), isGiven: isConfirmed)
+        }
+
+        func perform(_ volumes: [ListedVolume], _ cluster: AdminSession, _ outcomes: Outcomes)
+            async throws
+        {
+            let ids = volumes.map(\.id)
+            if try await cluster.hasJobs() {
                 try await cluster.checkUnlocked()
-                let volumes = try await cluster.volumes(
-                    named: ids, includingLost: true, includingUnconverted: node == nil)
-                for volume in await cluster.refreshed(volumes) {
-                    await preview.ask(volume: volume.id) {
-                        guard let node else {
-                            return try await cluster.planned(.job(.delete, volume.id)) { _ in
-                                "would be deleted (\(volume.contents))"
-                            }
-                        }
-                        return try await previewRemoval(of: volume, on: node, cluster)
-                    }
-                }
+                for id in ids { await submit(id, cluster, outcomes) }
+                return
             }
-        }
-
-        private func previewRemoval(
-            of volume: ListedVolume, on node: PeerAddress, _ cluster: AdminSession
-        ) async throws(CommandFailure) -> String {
-            let removal =
-                if try await cluster.hasJobs() {
-                    ReplicaRemoval(of: try await cluster.client.catalogVolume(volume.id), on: node)
-                } else {
-                    ReplicaRemoval(listed: volume, on: node)
-                }
-            let request: OperatorRequest
-            switch removal {
-            case .unlisted(let absence):
-                guard isConfirmed else { throw CommandFailure(absence) }
-                request = .discard(node: node.http)
-            case .lastReplica: throw CommandFailure("it is the last replica")
-            case .possible(let objection):
-                if let objection, !isConfirmed {
-                    throw CommandFailure("\(objection); pass -yes to delete it anyway")
-                }
-                request = .remove(node: node.http, isForced: isConfirmed)
-            }
-            let others = volume.replicas.map(\.node).filter { $0 != node }
-            let isCurrent = others.count < volume.replicas.count
-            let line =
-                isConfirmed && !isCurrent
-                ? "would lose any stale or unopened replica on \(node.http)"
-                : "would be deleted on \(node.http) and kept on \(others.map(\.http).listed())"
-                    + (isConfirmed ? "" : ", if every file is verified there")
-            return try await cluster.planned(.job(request, volume.id)) { _ in line }
-        }
-
-        func run() throws {
-            let ids = try selection.ids(admin.masters)
-            let node = node
-            let isConfirmed = isConfirmed
-            if isUnlistedShards {
-                return try UnlistedShards(admin: admin, ids: ids).delete(isConfirmed: isConfirmed)
-            }
-            if node == nil {
-                let volumes = try AdminSession.with(admin.masters) {
-                    cluster async throws(CommandFailure) in
-                    await cluster.refreshed(
-                        try await cluster.volumes(
-                            named: ids, includingLost: true, includingUnconverted: true))
-                }
-                try Confirmation.ask(Delete.summary(volumes), isGiven: isConfirmed)
-            }
-            let buckets = try BucketsAtStake(node == nil ? ids : [], admin.masters)
-            defer { buckets.review(with: checkBuckets) }
-            let outcomes = Outcomes(admin.format)
-            try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
-                if try await cluster.hasJobs() {
-                    try await cluster.checkUnlocked()
-                    guard let node else {
-                        for id in ids { await Delete.submitDeletion(of: id, cluster, outcomes) }
-                        return
-                    }
-                    return await outcomes.record(each: ids, on: node) {
-                        id async throws(CommandFailure) in
-                        try await Delete.submitRemoval(of: id, on: node, isConfirmed, cluster)
-                    }
-                }
-                try await cluster.exclusively("weed volume delete") {
-                    () async throws(CommandFailure) in
-                    for volume in try await cluster.volumes(named: ids) {
-                        if let node {
-                            await outcomes.record(volume.id, on: node) {
-                                () async throws(CommandFailure) in
-                                try await Delete.replica(
-                                    of: volume.id, on: node, isConfirmed, cluster)
-                            }
-                            continue
-                        }
-                        for replica in volume.replicas + volume.unlisted {
-                            await outcomes.record(volume.id, on: replica.node) {
-                                () async throws(CommandFailure) in
-                                try await cluster.delete(replica)
-                                return "deleted"
-                            }
+            try await cluster.exclusively("weed volume delete") { () async throws(CommandFailure) in
+                // The replicas may have moved while the user was asked.
+                for volume in try await cluster.volumes(named: ids) {
+                    for replica in volume.replicas + volume.unlisted {
+                        await outcomes.record(volume.id, on: replica.node) {
+                            try await cluster.delete(replica)
+                            return "deleted"
                         }
                     }
                 }
             }
-            try outcomes.finish()
         }
 
-        /// Deletes the replica on `node` directly, for clusters whose leader does not support jobs.
-        ///
-        /// The last replica is never deleted. Unless `isConfirmed` is set, the other replicas are
-        /// verified first.
-        private static func replica(
-            of id: VolumeID, on node: PeerAddress, _ isConfirmed: Bool, _ cluster: AdminSession
-        ) async throws(CommandFailure) -> String {
-            let set = try await ProbedReplicas(of: id, including: node, cluster)
-            let why = set.errors.isEmpty ? "" : " (\(set.errors.joined(separator: "; ")))"
-            guard set.replicas.contains(where: { $0.node != node }) else {
-                throw CommandFailure(
-                    "not deleted: it is the last replica\(why); omit -node to delete the volume "
-                        + "and its files"
-                )
-            }
-            let own = set.replicas.first { $0.node == node }
-            if !isConfirmed, let objection = try await objection(toDeleting: node, in: set, cluster)
-            {
-                throw CommandFailure("not deleted: \(objection); pass -yes to delete it anyway")
-            }
-            if let own {
-                try await cluster.delete(own.listed)
-            } else {
-                for replica in try await cluster.volumes(named: [id])[0].replicas(on: node) {
-                    try await cluster.delete(replica)
+        /// Has the leader delete a volume; replicas on disconnected servers go when those return.
+        private func submit(_ id: VolumeID, _ cluster: AdminSession, _ outcomes: Outcomes) async {
+            do throws(CommandFailure) {
+                // A volume in SeaweedFS's shards has no row, so a missing row does not prove its deletion.
+                let row = try await cluster.client.catalogVolume(id)
+                let open = row?.replicas.filter(\.isOpen) ?? []
+                let job = try await cluster.perform(.delete, id, orElse: "not deleted everywhere") {
+                    $0?.isDeleted ?? (row != nil)
                 }
+                for replica in open { outcomes.done(id, on: replica.address, "deleted") }
+                if open.isEmpty || job?.remark != nil {
+                    outcomes.done(id, job?.remark ?? "deleted")
+                }
+            } catch {
+                outcomes.failed(id, error)
             }
-            return "deleted"
-        }
-
-        /// Returns why deleting the replica on `node` is unsafe, or `nil` if it is safe.
-        private static func objection(
-            toDeleting node: PeerAddress, in set: ProbedReplicas, _ cluster: AdminSession
-        ) async throws(CommandFailure) -> String? {
-            guard let own = set.replicas.first(where: { $0.node == node }) else {
-                return "the replica cannot be read (\(set.errors.joined(separator: "; ")))"
-            }
-            if let absence = set.absence { return absence }
-            let others = set.current.filter { $0.node != node }
-            guard !others.isEmpty else { return "all other replicas are stale" }
-            var audit = await set.audit(others + [own], cluster)
-            if let objection = await audit.objections(
-                toKeeping: others.map(\.node), deleting: [node]
-            ).first {
-                return objection
-            }
-            try await set.checkUnchanged(cluster)
-            return nil
         }
 
         private static func summary(_ volumes: [ListedVolume]) -> String {

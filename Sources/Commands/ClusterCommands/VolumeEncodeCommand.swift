@@ -8,7 +8,7 @@ import Model
 
 extension VolumeAdmin {
     /// `weed volume encode`, `tier` and `decode`.
-    struct Coding: Previewable {
+    struct Coding: VolumeChange {
         static let encodeCommand = Command(
             "encode", "Erasure-code volumes, so that they take less space than replicas.",
             details: """
@@ -71,10 +71,9 @@ extension VolumeAdmin {
         let isAll: Bool
         let isForced: Bool
         let selection: ClusterVolumes
-        private let checkBuckets: BucketCheck?
+        let bucketCheck: BucketCheck?
 
         init(_ kind: Kind, _ flags: FlagReader, _ checkBuckets: BucketCheck? = nil) {
-            self.checkBuckets = checkBuckets
             self.kind = kind
             admin = AdminFlags(flags, isDestructive: true)
             ratio =
@@ -113,6 +112,7 @@ extension VolumeAdmin {
                                 + "alone; deleted files and older versions then return.")
                 }
             selection = ClusterVolumes(flags, isRequired: false)
+            bucketCheck = isForced ? checkBuckets : nil
         }
 
         func check() throws {
@@ -145,20 +145,17 @@ extension VolumeAdmin {
         }
 
         /// Returns the named ids, or else those of the selected volumes that need the job.
-        private func ids() throws -> [VolumeID] {
-            let selected = try selection.ids(
-                admin.masters, includingUnconverted: true, includingNames: false)
-            let isNamed = try selection.namesIDs()
-            return try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
-                try await cluster.requireJobs()
-                try await cluster.checkUnlocked()
-                if isNamed { return selected }
-                let inventory = try await cluster.inventory(
-                    collection: selection.collection, isExhaustive: true)
-                if kind != .decode { Omissions.noteUnavailable(in: inventory) }
-                Omissions.note(inventory.gap)
-                return inventory.all.filter(needsJob).map(\.id)
-            }
+        func plan(_ cluster: AdminSession) async throws -> [VolumeID] {
+            let selected = try await selection.ids(
+                in: cluster, includingUnconverted: true, includingNames: false)
+            try await cluster.requireJobs()
+            try await cluster.checkUnlocked()
+            if try selection.namesIDs() { return selected }
+            let inventory = try await cluster.inventory(
+                collection: selection.collection, isExhaustive: true)
+            if kind != .decode { Omissions.noteUnavailable(in: inventory) }
+            Omissions.note(inventory.gap)
+            return inventory.all.filter(needsJob).map(\.id)
         }
 
         private func needsJob(_ volume: ListedVolume) -> Bool {
@@ -173,27 +170,12 @@ extension VolumeAdmin {
                 || ShardRatio(parsing: ratio ?? present) != ShardRatio(parsing: present)
         }
 
-        func preview(_ preview: Preview) throws {
-            let ids = try ids()
-            try AdminSession.reading(admin.masters) { cluster in
-                for id in ids {
-                    await preview.ask(volume: id) {
-                        let plan = try await cluster.plan(request, id)
-                        let warning = try await lossWarning(for: id, cluster)
-                        return describe(plan).map { Coding.adding(warning, to: $0) }
-                    }
-                }
-            }
-        }
-
-        /// Returns a warning if a forced decode would have to do without some shards.
-        private func lossWarning(for id: VolumeID, _ cluster: AdminSession)
-            async throws(CommandFailure) -> String?
-        {
-            guard kind == .decode, isForced else { return nil }
-            return try await cluster.client.catalogVolume(id)?.shardProblem.map {
-                "\($0): files that cannot be read would be given up for good"
-            }
+        func describe(_ id: VolumeID, _ cluster: AdminSession) async throws -> String? {
+            guard let text = describe(try await cluster.plan(request, id)) else { return nil }
+            guard kind == .decode, isForced,
+                let problem = try await cluster.client.catalogVolume(id)?.shardProblem
+            else { return text }
+            return "\(text); \(problem): files that cannot be read would be given up for good"
         }
 
         private func describe(_ plan: JobPlan) -> String? {
@@ -234,46 +216,32 @@ extension VolumeAdmin {
             }
         }
 
-        func run() throws {
-            let ids = try ids()
-            let buckets = try BucketsAtStake(isForced && kind == .decode ? ids : [], admin.masters)
-            defer { if let checkBuckets { buckets.review(with: checkBuckets) } }
-            let outcomes = Outcomes(admin.format)
-            try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
-                if kind == .encode { await warn(about: ids, cluster) }
-                await outcomes.record(jobs: kind.rawValue, of: ids, cluster) {
-                    id async throws(CommandFailure) in
-                    let job: ListedJob?
-                    do throws(JobFailure) {
-                        // Both jobs can be repeated, so a new leader is simply asked again.
-                        job = try await cluster.perform(request, id)
-                    } catch {
-                        throw CommandFailure("not \(kind.participle): \(error.text)")
-                    }
-                    let volume = try await cluster.client.requireVolume(id)
-                    var text = Coding.describe(volume)
-                    if let lost = job?.lostFiles, lost > 0 {
-                        text +=
-                            "; \(Quantity.count(lost, "file")) given up, which `weed volume verify \(id)` lists"
-                    }
-                    guard kind.isDone(volume) else {
-                        let advice =
-                            kind == .decode && isForced
-                            ? "; run the command again once all its replicas are up" : ""
-                        throw CommandFailure(
-                            "not \(kind.participle): it has \(text)\(advice); see `weed jobs \(id)`"
-                        )
-                    }
-                    return Coding.adding(job?.remark, to: text)
+        var idleText: String? {
+            kind == .decode
+                ? "no erasure-coded volume is left to decode"
+                : "no full volume is left to \(kind); name others by id"
+        }
+
+        func perform(_ ids: [VolumeID], _ cluster: AdminSession, _ outcomes: Outcomes) async {
+            if kind == .encode { await warn(about: ids, cluster) }
+            await outcomes.record(jobs: kind.rawValue, of: ids, cluster) { id in
+                // These jobs can be repeated, so a new leader is simply asked again.
+                let job = try await cluster.perform(request, id, orElse: "not \(kind.participle)")
+                let volume = try await cluster.client.requireVolume(id)
+                var text = Coding.describe(volume)
+                if let lost = job?.lostFiles, lost > 0 {
+                    text +=
+                        "; \(Quantity.count(lost, "file")) given up, which `weed volume verify \(id)` lists"
                 }
+                guard kind.isDone(volume) else {
+                    let advice =
+                        kind == .decode && isForced
+                        ? "; run the command again once all its replicas are up" : ""
+                    throw CommandFailure(
+                        "not \(kind.participle): it has \(text)\(advice); see `weed jobs \(id)`")
+                }
+                return Coding.adding(job?.remark, to: text)
             }
-            if ids.isEmpty, admin.format == .text {
-                Terminal.out(
-                    kind != .decode
-                        ? "no full volume is left to \(kind); name others by id"
-                        : "no erasure-coded volume is left to decode")
-            }
-            try outcomes.finish()
         }
 
         private static func describe(_ volume: CatalogVolume) -> String {

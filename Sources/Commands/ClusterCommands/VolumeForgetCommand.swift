@@ -7,8 +7,8 @@ import Model
 import ReplicaControl
 
 extension VolumeAdmin {
-    /// `weed volume forget` and `weed cluster forget`.
-    struct Forget: Previewable {
+    /// `weed volume forget`.
+    struct Forget: VolumeChange {
         static func command(_ checkBuckets: @escaping BucketCheck) -> Command {
             Command(
                 "forget", "Give up all files of lost volumes, or a server that will not return.",
@@ -19,96 +19,103 @@ extension VolumeAdmin {
                     A volume without a connected replica stays a problem until it returns or is \
                     forgotten. Its files then return 404. Nothing is erased, so it is served again if \
                     its disk returns. A server can be forgotten once no volume misses it.
-                    """, DryRun.option { Forget($0, checkBuckets) })
+                    """, DryRun.option { Forget($0, checkBuckets).task })
         }
 
-        static let serverCommand = Command(
+        let admin: AdminFlags
+        let node: PeerAddress?
+        let selection: ClusterVolumes
+        let bucketCheck: BucketCheck?
+
+        init(_ flags: FlagReader, _ checkBuckets: @escaping BucketCheck) {
+            bucketCheck = checkBuckets
+            admin = AdminFlags(flags, isDestructive: true)
+            node = flags.node("node", "Forget this disconnected volume server (host:port).")
+            selection = ClusterVolumes(flags, isRequired: false)
+        }
+
+        /// The task that the flags ask for; ``check()`` rejects `-node` beside volumes.
+        private var task: any Previewable {
+            guard node != nil, (try? selection.isEmpty()) == true else { return self }
+            return ForgetServer(admin: admin, node: node)
+        }
+
+        func check() throws {
+            try selection.checkNamedByID()
+            guard try !selection.isEmpty(), node == nil else {
+                throw UsageError("specify either volumes or -node")
+            }
+        }
+
+        func plan(_ cluster: AdminSession) async throws -> [VolumeID] {
+            let ids = try await selection.ids(in: cluster)
+            try await cluster.requireJobs()
+            return ids
+        }
+
+        func describe(_ id: VolumeID, _ cluster: AdminSession) async throws -> String? {
+            let volume = try await cluster.client.requireVolume(id)
+            try await cluster.planned(.job(.forget, id))
+            return "would be forgotten; it was on \(volume.replicas.map(\.node).listed())"
+        }
+
+        func perform(_ ids: [VolumeID], _ cluster: AdminSession, _ outcomes: Outcomes) async {
+            await outcomes.record(each: ids) { id in
+                try await cluster.perform(.forget, id, orElse: "not forgotten") { $0 == nil }
+                return "forgotten"
+            }
+        }
+    }
+
+    /// `weed cluster forget` and `weed volume forget -node`.
+    struct ForgetServer: Previewable {
+        static let command = Command(
             "forget", "Give up a volume server or S3 gateway that will not return.",
             details: """
                 weed cluster forget 10.0.0.1:8080
 
                 This only takes the server off the list, and discards no files. It is refused while \
                 a volume still counts on the server: run `weed volume repair -all` first.
-                """, DryRun.option(Forget.init(server:)))
-
-        let admin: AdminFlags
-        let node: PeerAddress?
-        let selection: ClusterVolumes?
-        private var checkBuckets: BucketCheck = { _, _ in }
-
-        init(_ flags: FlagReader, _ checkBuckets: @escaping BucketCheck) {
-            self.checkBuckets = checkBuckets
-            admin = AdminFlags(flags, isDestructive: true)
-            node = flags.node("node", "Forget this disconnected volume server (host:port).")
-            selection = ClusterVolumes(flags, isRequired: false)
-        }
-
-        private init(server flags: FlagReader) {
-            admin = AdminFlags(flags, isDestructive: true)
-            selection = nil
-            node = PeerAddress(
-                argument: flags.argument("server", "host:port of the volume server or gateway.")[
-                    ...])
-        }
-
-        func check() throws {
-            guard let selection else {
-                if node == nil { throw UsageError("name the server as host:port") }
-                return
-            }
-            try selection.checkNamedByID()
-            guard try selection.isEmpty() == (node != nil) else {
-                throw UsageError("specify either volumes or -node")
-            }
-        }
+                """,
+            DryRun.option { flags in
+                let admin = AdminFlags(flags, isDestructive: true)
+                let text = flags.argument("server", "host:port of the volume server or gateway.")
+                return ForgetServer(admin: admin, node: PeerAddress(argument: text[...]))
+            })
 
         private struct Forgotten: Sendable, Decodable { var node: String }
 
+        let admin: AdminFlags
+        let node: PeerAddress?
+
+        private func address() throws -> String {
+            guard let node else { throw UsageError("name the server as host:port") }
+            return node.http
+        }
+
+        func check() throws { _ = try address() }
+
         func preview(_ preview: Preview) throws {
-            let ids = try selection?.ids(admin.masters) ?? []
-            try AdminSession.reading(admin.masters) { cluster in
+            let address = try address()
+            try AdminSession.running(admin.masters) { cluster in
                 try await cluster.requireJobs()
-                if let node {
-                    await preview.ask(node.http) {
-                        try await cluster.planned(.forgetServer(node: node.http)) { _ in
-                            "would be forgotten"
-                        }
-                    }
-                }
-                for id in ids {
-                    await preview.ask(volume: id) {
-                        let volume = try await cluster.client.requireVolume(id)
-                        return try await cluster.planned(.job(.forget, id)) { _ in
-                            "would be forgotten; it was on \(volume.replicas.map(\.node).listed())"
-                        }
-                    }
+                await preview.ask(address) {
+                    try await cluster.planned(.forgetServer(node: address))
+                    return "would be forgotten"
                 }
             }
         }
 
         func run() throws {
-            let ids = try selection?.ids(admin.masters) ?? []
-            let node = node
-            let buckets = try BucketsAtStake(ids, admin.masters)
-            defer { buckets.review(with: checkBuckets) }
-            let outcomes = Outcomes(admin.format)
-            try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
+            let address = try address()
+            try AdminSession.running(admin.masters) { cluster in
                 try await cluster.requireJobs()
-                if let node {
-                    _ = try await cluster.client.ask(
-                        Forgotten.self, "POST", "/vol/server/forget", [("node", node.http)])
-                }
-                await outcomes.record(each: ids) { id async throws(CommandFailure) in
-                    do throws(JobFailure) {
-                        try await cluster.perform(.forget, id) { $0 == nil }
-                        return "forgotten"
-                    } catch {
-                        throw CommandFailure("not forgotten: \(error.text)")
-                    }
-                }
+                _ = try await cluster.client.ask(
+                    Forgotten.self, "POST", "/vol/server/forget", [("node", address)])
             }
-            if let node, admin.format == .text { Terminal.out("\(node.http): forgotten") }
-            try outcomes.finish()
+            if admin.format == .text { Terminal.out("\(address): forgotten") }
+            // The JSON output is the list of the forgotten volumes, which is empty.
+            try Outcomes(admin.format).finish()
         }
     }
 }

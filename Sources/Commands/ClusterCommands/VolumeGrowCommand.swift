@@ -54,7 +54,7 @@ extension VolumeAdmin {
         }
 
         func preview(_ preview: Preview) throws {
-            try AdminSession.reading(admin.masters) { cluster in
+            try AdminSession.running(admin.masters) { cluster in
                 try await cluster.checkUnlocked()
                 try await cluster.checkPlacement([
                     ("collection", collection), ("replication", replication), ("ttl", ttl),

@@ -40,7 +40,7 @@ extension VolumeAdmin {
 
         func preview(_ preview: Preview) throws {
             guard let stop else { return }
-            try AdminSession.reading(admin.masters) { cluster in
+            try AdminSession.running(admin.masters) { cluster in
                 try await cluster.requireJobs()
                 let found = try await cluster.jobs([("id", "\(stop)")]).first
                 guard let job = found, job.state == .waiting || job.state == .running else {

@@ -9,7 +9,7 @@ extension VolumeAdmin {
     private typealias Server = VolumeServerPb_VolumeServer
 
     /// `weed volume mark`.
-    struct Mark: Previewable {
+    struct Mark: VolumeChange {
         static let command = Command(
             "mark", "Mark volumes read-only or writable. The mark persists across restarts.",
             details: """
@@ -25,6 +25,7 @@ extension VolumeAdmin {
         let isWritable: Bool
         let node: PeerAddress?
         let selection: ClusterVolumes
+        let needsLock = true
 
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
@@ -41,55 +42,57 @@ extension VolumeAdmin {
             try selection.check()
         }
 
-        func preview(_ preview: Preview) throws {
-            let ids = try selection.ids(admin.masters, includingNames: false)
-            try AdminSession.reading(admin.masters) { cluster in
-                try await cluster.checkUnlocked()
-                for volume in try await cluster.volumes(named: ids, includingLost: true) {
-                    if node == nil, let absence = volume.absence {
-                        preview.add(volume: volume.id) { throw CommandFailure(absence) }
-                        if volume.replicas.isEmpty { continue }
-                    }
-                    preview.add(volume: volume.id) {
-                        let nodes = try volume.replicas(on: node).map(\.node.http).listed()
-                        return
-                            "would be marked \(isReadOnly ? "read-only" : "writable") on \(nodes)"
-                    }
-                }
-            }
+        /// The connected replicas of a volume, or with `absence`, those that cannot be marked now.
+        struct Target: VolumeTarget {
+            let volume: ListedVolume
+            var absence: String?
+
+            var id: VolumeID { volume.id }
         }
 
-        func run() throws {
-            let ids = try selection.ids(admin.masters, includingNames: false)
-            let isReadOnly = isReadOnly
-            let node = node
-            let outcomes = Outcomes(admin.format)
-            try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
-                try await cluster.exclusively("weed volume mark") {
-                    () async throws(CommandFailure) in
-                    for volume in try await cluster.volumes(named: ids, includingLost: true) {
-                        if node == nil, let absence = volume.absence {
-                            outcomes.failed(
-                                volume.id,
-                                CommandFailure("\(absence): repeat this when the others are back"))
-                            if volume.replicas.isEmpty { continue }
+        func plan(_ cluster: AdminSession) async throws -> [Target] {
+            let ids = try await selection.ids(in: cluster, includingNames: false)
+            var targets: [Target] = []
+            for volume in try await cluster.volumes(named: ids, includingLost: true) {
+                if node == nil, let absence = volume.absence {
+                    targets.append(Target(volume: volume, absence: absence))
+                    if volume.replicas.isEmpty { continue }
+                }
+                targets.append(Target(volume: volume))
+            }
+            return targets
+        }
+
+        func describe(_ target: Target, _ cluster: AdminSession) throws -> String? {
+            if let absence = target.absence { throw CommandFailure(absence) }
+            let nodes = try target.volume.replicas(on: node).map(\.node.http).listed()
+            return "would be marked \(isReadOnly ? "read-only" : "writable") on \(nodes)"
+        }
+
+        func perform(_ targets: [Target], _ cluster: AdminSession, _ outcomes: Outcomes)
+            async throws
+        {
+            try await cluster.exclusively("weed volume mark") {
+                for target in targets {
+                    do throws(CommandFailure) {
+                        if let absence = target.absence {
+                            throw CommandFailure("\(absence): repeat this when the others are back")
                         }
-                        for replica in try volume.replicas(on: node) {
-                            await outcomes.record(volume.id, on: replica.node) {
-                                () async throws(CommandFailure) in
-                                try await Mark.set(
-                                    volume.id, isReadOnly: isReadOnly, replica.node, cluster)
+                        for replica in try target.volume.replicas(on: node) {
+                            await outcomes.record(target.id, on: replica.node) {
+                                try await mark(target.id, on: replica.node, cluster)
                             }
                         }
+                    } catch {
+                        outcomes.failed(target.id, error)
                     }
                 }
             }
-            try outcomes.finish()
         }
 
-        private static func set(
-            _ id: VolumeID, isReadOnly: Bool, _ node: PeerAddress, _ cluster: AdminSession
-        ) async throws(CommandFailure) -> String {
+        private func mark(_ id: VolumeID, on node: PeerAddress, _ cluster: AdminSession)
+            async throws -> String
+        {
             guard isReadOnly else {
                 _ = try await cluster.ask(
                     node, Server.volumeMarkWritable, .with { $0.volumeID = id })
@@ -102,20 +105,6 @@ extension VolumeAdmin {
                     $0.persist = true
                 })
             return "read-only"
-        }
-    }
-}
-
-extension Outcomes {
-    /// Runs `body`, and records its result for the volume.
-    func record(
-        _ volume: VolumeID, on node: PeerAddress? = nil,
-        _ body: () async throws(CommandFailure) -> String
-    ) async {
-        do throws(CommandFailure) {
-            done(volume, on: node, try await body())
-        } catch {
-            failed(volume, on: node, error)
         }
     }
 }

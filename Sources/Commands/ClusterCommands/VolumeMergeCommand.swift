@@ -89,14 +89,10 @@ extension VolumeAdmin {
             }
             try AdminSession.with(admin.masters) { [merged] cluster async throws(CommandFailure) in
                 await channels.close()
-                await outcomes.record(jobs: "merge", of: merged, cluster) {
-                    id async throws(CommandFailure) in
-                    do throws(JobFailure) {
-                        try await cluster.perform(.merge(including: node?.http), id)
-                        return "merged"
-                    } catch {
-                        throw CommandFailure("not merged: \(error.text)")
-                    }
+                await outcomes.record(jobs: "merge", of: merged, cluster) { id in
+                    try await cluster.perform(
+                        .merge(including: node?.http), id, orElse: "not merged")
+                    return "merged"
                 }
             }
             if outcomes.isEmpty, admin.format == .text {

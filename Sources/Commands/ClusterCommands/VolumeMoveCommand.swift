@@ -58,7 +58,8 @@ extension VolumeAdmin {
 
         func preview(_ preview: Preview) throws {
             let ids = try selection.ids(admin.masters)
-            try AdminSession.reading(admin.masters) { cluster in
+            try AdminSession.running(admin.masters) { cluster in
+                try await cluster.requireJobs()
                 let known = Set(try await cluster.inventory(ids).all.map(\.id))
                 for id in ids {
                     await preview.ask(volume: id) {
@@ -106,16 +107,12 @@ extension VolumeAdmin {
         }
 
         private func move(_ ids: [VolumeID], to diskType: String, _ outcomes: Outcomes) throws {
-            try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
+            try AdminSession.running(admin.masters) { cluster in
                 try await cluster.requireJobs()
-                await outcomes.record(jobs: "move", of: ids, cluster) {
-                    id async throws(CommandFailure) in
-                    do throws(JobFailure) {
-                        let job = try await cluster.perform(.migrate(diskType: diskType), id)
-                        return job?.remark ?? "moved to \(diskType)"
-                    } catch {
-                        throw CommandFailure("not moved: \(error)")
-                    }
+                await outcomes.record(jobs: "move", of: ids, cluster) { id in
+                    let job = try await cluster.perform(
+                        .migrate(diskType: diskType), id, orElse: "not moved")
+                    return job?.remark ?? "moved to \(diskType)"
                 }
             }
             try outcomes.finish()

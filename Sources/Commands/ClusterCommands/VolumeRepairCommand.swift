@@ -8,7 +8,7 @@ import ReplicaControl
 
 extension VolumeAdmin {
     /// `weed volume repair`.
-    struct Repair: Previewable {
+    struct Repair: VolumeChange {
         static let command = Command(
             "repair", "Replace missing replicas and shards now, without the repair delay.",
             details: """
@@ -22,6 +22,7 @@ extension VolumeAdmin {
         let admin: AdminFlags
         let isAll: Bool
         let selection: ClusterVolumes
+        let idleText: String? = "no volume is under-replicated"
 
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
@@ -35,30 +36,10 @@ extension VolumeAdmin {
             }
         }
 
-        func preview(_ preview: Preview) throws {
-            let named = try selection.ids(admin.masters)
-            try AdminSession.reading(admin.masters) { cluster in
-                try await cluster.requireJobs()
-                for id in named.isEmpty ? try await Repair.incomplete(cluster) : named {
-                    await preview.ask(volume: id) {
-                        let volume = try await cluster.client.requireVolume(id)
-                        guard let absence = volume.shortfall else { return nil }
-                        // The plan of an encoded volume's repair ends before it adds members.
-                        if volume.hasBase, volume.members.count < volume.wanted {
-                            try await cluster.planned(
-                                .placement(id, volume.info.replication))
-                        }
-                        return try await cluster.planned(.job(.repair, id)) { plan in
-                            "would be repaired\(plan?.source.map { " from \($0)" } ?? ""): \(absence)"
-                        }
-                    }
-                }
-            }
-        }
-
-        private static func incomplete(_ cluster: AdminSession) async throws(CommandFailure)
-            -> [VolumeID]
-        {
+        func plan(_ cluster: AdminSession) async throws -> [VolumeID] {
+            let named = try await selection.ids(in: cluster)
+            try await cluster.requireJobs()
+            guard named.isEmpty else { return named }
             Omissions.note(try await cluster.inventory().gap)
             let short = try await cluster.client.catalog(with: [
                 .lost, .onlyStale, .underReplicated,
@@ -70,31 +51,29 @@ extension VolumeAdmin {
             return Set((short + encoded).map(\.volume)).sorted()
         }
 
-        func run() throws {
-            let named = try selection.ids(admin.masters)
-            let outcomes = Outcomes(admin.format)
-            try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
-                try await cluster.requireJobs()
-                let ids = named.isEmpty ? try await Repair.incomplete(cluster) : named
-                await outcomes.record(jobs: "repair", of: ids, cluster) {
-                    id async throws(CommandFailure) in
-                    try await Repair.repair(id, cluster)
-                }
+        func describe(_ id: VolumeID, _ cluster: AdminSession) async throws -> String? {
+            let volume = try await cluster.client.requireVolume(id)
+            guard let absence = volume.shortfall else { return nil }
+            // The plan of an encoded volume's repair ends before it adds members.
+            if volume.hasBase, volume.members.count < volume.wanted {
+                try await cluster.planned(.placement(id, volume.info.replication))
             }
-            if outcomes.isEmpty, admin.format == .text {
-                Terminal.out("no volume is under-replicated")
+            return try await cluster.planned(.job(.repair, id)) { plan in
+                "would be repaired\(plan?.source.map { " from \($0)" } ?? ""): \(absence)"
             }
-            try outcomes.finish()
+        }
+
+        func perform(_ ids: [VolumeID], _ cluster: AdminSession, _ outcomes: Outcomes) async {
+            await outcomes.record(jobs: "repair", of: ids, cluster) {
+                try await Repair.repair($0, cluster)
+            }
         }
 
         /// The maximum number of distinct errors that are retried for one volume.
         private static let failureLimit = 3
 
         /// Submits repair jobs until no replica or shard is missing.
-        private static func repair(_ id: VolumeID, _ cluster: AdminSession)
-            async throws(CommandFailure)
-            -> String
-        {
+        private static func repair(_ id: VolumeID, _ cluster: AdminSession) async throws -> String {
             var volume = try await cluster.client.requireVolume(id)
             var failures: [String] = []
             for _ in 0...volume.wanted + failureLimit where volume.shortfall != nil {
@@ -119,7 +98,7 @@ extension VolumeAdmin {
     }
 
     /// `weed volume accept`.
-    struct Accept: Previewable {
+    struct Accept: VolumeChange {
         static func command(_ checkBuckets: @escaping BucketCheck) -> Command {
             Command(
                 "accept", "Discard the changes that only a volume's missing replicas have.",
@@ -137,10 +116,10 @@ extension VolumeAdmin {
         let admin: AdminFlags
         let node: PeerAddress?
         let selection: ClusterVolumes
-        private let checkBuckets: BucketCheck
+        let bucketCheck: BucketCheck?
 
         init(_ flags: FlagReader, _ checkBuckets: @escaping BucketCheck) {
-            self.checkBuckets = checkBuckets
+            bucketCheck = checkBuckets
             admin = AdminFlags(flags, isDestructive: true)
             node = flags.node("node", "The server (host:port) whose stale replica becomes current.")
             selection = ClusterVolumes(flags)
@@ -148,47 +127,35 @@ extension VolumeAdmin {
 
         func check() throws { try selection.checkNamedByID() }
 
-        func preview(_ preview: Preview) throws {
-            let ids = try selection.ids(admin.masters)
-            try AdminSession.reading(admin.masters) { cluster in
-                try await cluster.requireJobs()
-                for id in ids {
-                    await preview.ask(volume: id) {
-                        let volume = try await cluster.client.requireVolume(id)
-                        let open = volume.replicas.filter {
-                            $0.isOpen && (node == nil || $0.node == node?.http)
-                        }
-                        let kept = volume.members.isEmpty ? open : volume.members
-                        let missing = volume.missing.map(\.node)
-                        return try await cluster.planned(.job(.accept(node: node?.http), id)) { _ in
-                            "would go on with \(kept.map(\.node).listed())"
-                                + (missing.isEmpty ? "" : ", without \(missing.listed())")
-                        }
-                    }
-                }
-            }
+        func plan(_ cluster: AdminSession) async throws -> [VolumeID] {
+            let ids = try await selection.ids(in: cluster)
+            try await cluster.requireJobs()
+            return ids
         }
 
-        func run() throws {
-            let ids = try selection.ids(admin.masters)
-            let node = node
-            let buckets = try BucketsAtStake(ids, admin.masters)
-            defer { buckets.review(with: checkBuckets) }
-            let outcomes = Outcomes(admin.format)
-            try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
-                try await cluster.requireJobs()
-                await outcomes.record(each: ids) { id async throws(CommandFailure) in
-                    let remark = try await cluster.accept(id, on: node)?.remark
-                    // The advice is not in the job's remark, which stays listed after a repair.
-                    let advice =
-                        ", but it takes no changes until it has a second replica; to do without "
-                        + "one: weed volume replication 000 \(id)"
-                    let members = try await cluster.client.requireVolume(id).members
-                    return "goes on with \(members.map(\.node).joined(separator: ", "))"
-                        + (remark == nil ? "" : advice)
-                }
+        func describe(_ id: VolumeID, _ cluster: AdminSession) async throws -> String? {
+            let volume = try await cluster.client.requireVolume(id)
+            try await cluster.planned(.job(.accept(node: node?.http), id))
+            let open = volume.replicas.filter {
+                $0.isOpen && (node == nil || $0.node == node?.http)
             }
-            try outcomes.finish()
+            let kept = volume.members.isEmpty ? open : volume.members
+            let missing = volume.missing.map(\.node)
+            return "would go on with \(kept.map(\.node).listed())"
+                + (missing.isEmpty ? "" : ", without \(missing.listed())")
+        }
+
+        func perform(_ ids: [VolumeID], _ cluster: AdminSession, _ outcomes: Outcomes) async {
+            await outcomes.record(each: ids) { id in
+                let remark = try await cluster.accept(id, on: node)?.remark
+                // The advice is not in the job's remark, which stays listed after a repair.
+                let advice =
+                    ", but it takes no changes until it has a second replica; to do without "
+                    + "one: weed volume replication 000 \(id)"
+                let members = try await cluster.client.requireVolume(id).members
+                return "goes on with \(members.map(\.node).joined(separator: ", "))"
+                    + (remark == nil ? "" : advice)
+            }
         }
     }
 }

@@ -8,7 +8,7 @@ import WireMessages
 
 extension VolumeAdmin {
     /// `weed volume replication`.
-    struct Replication: Previewable {
+    struct Replication: VolumeChange {
         typealias Replica = ProbedReplicas.Replica
 
         static let command = Command(
@@ -38,6 +38,7 @@ extension VolumeAdmin {
         let isConfirmed: Bool
         let replication: String
         private(set) var numbers: VolumeArguments
+        let needsLock = true
 
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags, isDestructive: true)
@@ -69,52 +70,12 @@ extension VolumeAdmin {
             }
         }
 
-        func preview(_ preview: Preview) throws {
-            let wanted = try ReplicaPlacement(parsing: replication)
-            let ids = try namedIDs()
-            try AdminSession.reading(admin.masters) { cluster in
-                try await cluster.checkUnlocked()
-                for volume in try await volumes(ids, cluster) {
-                    let old = (volume.entry?.info ?? volume.info).replication
-                    let added = wanted.copies - volume.replicas.count
-                    guard old != wanted || added != 0 else { continue }
-                    let remark =
-                        volume.holdsNames ? ", unless its bucket's names need more replicas" : ""
-                    await preview.ask(volume: volume.id) {
-                        let count = Quantity.count(abs(added), "replica")
-                        let line =
-                            "replication would change from \(old) to \(wanted)"
-                            + (added == 0
-                                ? "" : ", with \(count) to \(added > 0 ? "create" : "delete")")
-                            + remark
-                        let row = volume.entry ?? volume.encoded
-                        let givesUp = try row.map {
-                            try Replication.givesUpMembers(of: $0, for: wanted, isConfirmed)
-                        }
-                        let request: OperatorRequest =
-                            givesUp == true ? .accept(node: nil) : .replication(wanted)
-                        let planned = try await cluster.planned(.job(request, volume.id)) { _ in
-                            line
-                        }
-                        if old != wanted || row?.missing.isEmpty != false {
-                            try await cluster.planned(.placement(volume.id, wanted))
-                        }
-                        return planned
-                    }
-                }
-            }
-        }
-
-        /// Returns the ids on the command line, or throws if one is not in `-collection`.
-        private func namedIDs() throws -> [VolumeID] {
-            guard try !numbers.ids().isEmpty else { return [] }
-            return try ClusterVolumes(collection: collection, numbers: numbers).ids(admin.masters)
-        }
-
-        private func volumes(_ ids: [VolumeID], _ cluster: AdminSession)
-            async throws(CommandFailure) -> [ListedVolume]
-        {
-            guard ids.isEmpty else {
+        func plan(_ cluster: AdminSession) async throws -> [ListedVolume] {
+            // Nothing can be changed through a leader with `-disableHttp`, for which this throws.
+            _ = try await cluster.hasJobs()
+            guard try numbers.ids().isEmpty else {
+                let selection = ClusterVolumes(collection: collection, numbers: numbers)
+                let ids = try await selection.ids(in: cluster)
                 return try await cluster.volumes(named: ids, includingLost: true)
             }
             let inventory = try await cluster.inventory(
@@ -137,36 +98,50 @@ extension VolumeAdmin {
             return volumes.filter { !hasShards($0) }
         }
 
-        func run() throws {
+        func describe(_ volume: ListedVolume, _ cluster: AdminSession) async throws -> String? {
             let wanted = try ReplicaPlacement(parsing: replication)
-            let ids = try namedIDs()
-            let isConfirmed = isConfirmed
-            let outcomes = Outcomes(admin.format)
-            try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
-                let volumes = try await self.volumes(ids, cluster)
-                if try await cluster.hasJobs() {
-                    try await cluster.checkUnlocked()
-                    // Names come last, because the leader keeps them as strong as their data.
-                    for group in [volumes.filter { !$0.holdsNames }, volumes.filter(\.holdsNames)]
-                    where !group.isEmpty {
-                        await outcomes.record(jobs: "replication", of: group.map(\.id), cluster) {
-                            id async throws(CommandFailure) in
-                            try await Replication.submit(
-                                wanted, of: id, isConfirmed: isConfirmed, cluster)
-                        }
-                    }
-                    return
-                }
-                try await cluster.exclusively("weed volume replication") {
+            let old = (volume.entry?.info ?? volume.info).replication
+            let added = wanted.copies - volume.replicas.count
+            guard old != wanted || added != 0 else { return nil }
+            let count = Quantity.count(abs(added), "replica")
+            var line = "replication would change from \(old) to \(wanted)"
+            if added != 0 { line += ", with \(count) to \(added > 0 ? "create" : "delete")" }
+            if volume.holdsNames { line += ", unless its bucket's names need more replicas" }
+            let row = volume.entry ?? volume.encoded
+            let givesUp = try row.map {
+                try Replication.givesUpMembers(of: $0, for: wanted, isConfirmed)
+            }
+            let request: OperatorRequest =
+                givesUp == true ? .accept(node: nil) : .replication(wanted)
+            let planned = try await cluster.planned(.job(request, volume.id)) { _ in line }
+            if old != wanted || row?.missing.isEmpty != false {
+                try await cluster.planned(.placement(volume.id, wanted))
+            }
+            return planned
+        }
+
+        func perform(_ volumes: [ListedVolume], _ cluster: AdminSession, _ outcomes: Outcomes)
+            async throws
+        {
+            let wanted = try ReplicaPlacement(parsing: replication)
+            guard try await cluster.hasJobs() else {
+                return try await cluster.exclusively("weed volume replication") {
                     for volume in volumes {
-                        await outcomes.record(volume.id) { () async throws(CommandFailure) in
+                        await outcomes.record(volume.id) {
                             try await Replication.set(
                                 wanted, of: volume.id, isConfirmed: isConfirmed, cluster)
                         }
                     }
                 }
             }
-            try outcomes.finish()
+            try await cluster.checkUnlocked()
+            // Names come last, because the leader keeps them as strong as their data.
+            for group in [volumes.filter { !$0.holdsNames }, volumes.filter(\.holdsNames)]
+            where !group.isEmpty {
+                await outcomes.record(jobs: "replication", of: group.map(\.id), cluster) {
+                    try await Replication.submit(wanted, of: $0, isConfirmed: isConfirmed, cluster)
+                }
+            }
         }
 
         private static func set(

@@ -9,7 +9,7 @@ import WireMessages
 
 extension VolumeAdmin {
     /// `weed volume vacuum`.
-    struct Vacuum: Previewable {
+    struct Vacuum: VolumeChange {
         static let command = Command(
             "vacuum", "Reclaim the space of deleted files while volumes stay online.",
             details: """
@@ -44,13 +44,17 @@ extension VolumeAdmin {
         }
 
         /// Returns the selected volumes that have a replica, and notes the others as omitted.
-        private func volumes(_ ids: [VolumeID], _ cluster: AdminSession)
-            async throws(CommandFailure) -> [ListedVolume]
-        {
+        func plan(_ cluster: AdminSession) async throws -> [ListedVolume] {
+            try await cluster.checkUnlocked()
+            let ids = try numbers.ids()
             guard ids.isEmpty else {
                 let named = try await cluster.volumes(named: ids)
                 for volume in named { _ = try volume.replicas(on: nil) }
-                return named
+                let names = CollectionKind(collection).companion
+                return named.filter {
+                    collection.isEmpty || collection.isExactly($0.info.collection)
+                        || names == $0.info.collection
+                }
             }
             let found = try await cluster.inventory(
                 includingNamesOf: collection.isEmpty ? nil : collection)
@@ -59,81 +63,52 @@ extension VolumeAdmin {
             return found.volumes.filter { !$0.replicas.isEmpty }
         }
 
-        func preview(_ preview: Preview) throws {
-            let ids = try numbers.ids()
-            try AdminSession.reading(admin.masters) { cluster in
-                try await cluster.checkUnlocked()
-                let names = CollectionKind(collection).companion
-                for volume in try await volumes(ids, cluster)
-                where collection.isEmpty || collection.isExactly(volume.info.collection)
-                    || names == volume.info.collection
-                {
-                    await preview.ask(volume: volume.id) {
-                        // The leader's figures can lack the latest deletes, so the servers are asked.
-                        var ratio = 0.0
-                        for replica in volume.replicas {
-                            let found = try await cluster.ask(
-                                replica.node, VolumeServerPb_VolumeServer.vacuumVolumeCheck,
-                                .with { $0.volumeID = volume.id })
-                            ratio = max(ratio, min(1, found.garbageRatio))
-                        }
-                        guard ratio > garbage else { return nil }
-                        guard !volume.isUnderReplicated else {
-                            throw CommandFailure("it is under-replicated")
-                        }
-                        guard
-                            volume.replicas.allSatisfy({
-                                !$0.info.isReadOnly || $0.info.readOnlyCanDelete
-                            })
-                        else {
-                            throw CommandFailure("it is read-only")
-                        }
-                        return "would be vacuumed (\(Int(ratio * 100)) % garbage)"
-                    }
-                }
+        func describe(_ volume: ListedVolume, _ cluster: AdminSession) async throws -> String? {
+            // The leader's figures can lack the latest deletes, so the servers are asked.
+            var ratio = 0.0
+            for replica in volume.replicas {
+                let found = try await cluster.ask(
+                    replica.node, VolumeServerPb_VolumeServer.vacuumVolumeCheck,
+                    .with { $0.volumeID = volume.id })
+                ratio = max(ratio, min(1, found.garbageRatio))
             }
+            guard ratio > garbage else { return nil }
+            guard !volume.isUnderReplicated else { throw CommandFailure("it is under-replicated") }
+            guard volume.replicas.allSatisfy({ !$0.info.isReadOnly || $0.info.readOnlyCanDelete })
+            else { throw CommandFailure("it is read-only") }
+            return "would be vacuumed (\(Int(ratio * 100)) % garbage)"
         }
 
-        func run() throws {
-            let ids = try numbers.ids()
-            let outcomes = Outcomes(admin.format)
-            try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
-                try await cluster.checkUnlocked()
-                let before = try await volumes(ids, cluster)
-                let hasJobs = try await cluster.catalogAccess() == .available
-                let earlier = hasJobs ? try await cluster.failedVacuums() : []
-                var after = try await vacuum(ids, of: before, hasJobs: hasJobs, cluster)
-                func failures() async throws(CommandFailure) -> [ListedJob] {
-                    let later = hasJobs ? try await cluster.failedVacuums() : []
-                    return later.filter { !earlier.contains(where: $0.isSame) }
-                }
-                var failed = try await failures()
-                // Clients may have deleted files after their volume's turn. Only garbage that was
-                // seen before a request shows that the request has failed.
-                let revisions = Dictionary(before.map { ($0.id, $0.info.compactRevision) }) {
-                    first, _ in first
-                }
-                let late = after.filter { volume in
-                    volume.info.garbageRatio > garbage && !volume.isTiered
-                        && !volume.replicas.isEmpty
-                        && volume.info.compactRevision == (revisions[volume.id] ?? 0)
-                        && !failed.contains { $0.volume == volume.id }
-                }
-                if !late.isEmpty {
-                    let again = Set(late.map(\.id))
-                    let latest = try await vacuum(
-                        again.sorted(), of: late, hasJobs: hasJobs, cluster)
-                    after = (after.filter { !again.contains($0.id) } + latest).sorted {
-                        $0.id < $1.id
-                    }
-                    failed = try await failures()
-                }
-                Vacuum.report(before, after, failed, garbage, outcomes)
+        var idleText: String? { "no volume has more than \(Int(garbage * 100)) % garbage" }
+
+        func perform(_ before: [ListedVolume], _ cluster: AdminSession, _ outcomes: Outcomes)
+            async throws
+        {
+            let hasJobs = try await cluster.catalogAccess() == .available
+            let earlier = hasJobs ? try await cluster.failedVacuums() : []
+            var after = try await vacuum(numbers.ids(), of: before, hasJobs: hasJobs, cluster)
+            func failures() async throws -> [ListedJob] {
+                let later = hasJobs ? try await cluster.failedVacuums() : []
+                return later.filter { !earlier.contains(where: $0.isSame) }
             }
-            if outcomes.isEmpty, admin.format == .text {
-                Terminal.out("no volume has more than \(Int(garbage * 100)) % garbage")
+            var failed = try await failures()
+            // Clients may have deleted files after their volume's turn. Only garbage that was seen
+            // before a request shows that the request has failed.
+            let revisions = Dictionary(before.map { ($0.id, $0.info.compactRevision) }) {
+                first, _ in first
             }
-            try outcomes.finish()
+            let late = after.filter { volume in
+                volume.info.garbageRatio > garbage && !volume.isTiered && !volume.replicas.isEmpty
+                    && volume.info.compactRevision == (revisions[volume.id] ?? 0)
+                    && !failed.contains { $0.volume == volume.id }
+            }
+            if !late.isEmpty {
+                let again = Set(late.map(\.id))
+                let latest = try await vacuum(again.sorted(), of: late, hasJobs: hasJobs, cluster)
+                after = (after.filter { !again.contains($0.id) } + latest).sorted { $0.id < $1.id }
+                failed = try await failures()
+            }
+            Vacuum.report(before, after, failed, garbage, outcomes)
         }
 
         /// Vacuums the volumes with these ids, or all if there is none, and lists them afterwards.

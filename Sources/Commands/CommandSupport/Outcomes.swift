@@ -66,18 +66,29 @@ package final class Outcomes: Sendable {
 }
 
 extension Outcomes {
+    /// Runs `body`, and records its result for the volume.
+    package func record(
+        _ volume: VolumeID, on node: PeerAddress? = nil, _ body: () async throws -> String
+    ) async {
+        do {
+            done(volume, on: node, try await body())
+        } catch {
+            failed(volume, on: node, CommandFailure(thrown: error))
+        }
+    }
+
     /// Runs `body` for several volumes concurrently, and records the results in order.
     package func record(
         each ids: [VolumeID], on node: PeerAddress? = nil,
-        _ body: @escaping @Sendable (VolumeID) async throws(CommandFailure) -> String
+        _ body: @escaping @Sendable (VolumeID) async throws -> String
     ) async {
         await OrderedWork.run(ids, parallel: AdminSession.parallelJobs) {
             id -> (VolumeID, Result<String, CommandFailure>) in
-            do throws(CommandFailure) {
+            do {
                 let text = try await body(id)
                 return (id, .success(text))
             } catch {
-                return (id, .failure(error))
+                return (id, .failure(CommandFailure(thrown: error)))
             }
         } deliver: { id, result in
             switch result {

@@ -1,4 +1,4 @@
-import AdminClient
+package import AdminClient
 package import ClusterClient
 package import Flags
 package import Model
@@ -115,16 +115,14 @@ package struct ClusterVolumes: Sendable {
     /// named or `includingUnconverted` is set. The collection of a bucket's data selects its names
     /// too, unless `includingNames` is off.
     package func ids(
-        _ masters: MasterList, includingUnconverted: Bool = false, includingNames: Bool = true
-    ) throws -> [VolumeID] {
+        in cluster: AdminSession, includingUnconverted: Bool = false, includingNames: Bool = true
+    ) async throws -> [VolumeID] {
         let named = try numbers.ids()
         guard let collection else { return named }
-        let inventory = try AdminSession.with(masters) { cluster async throws(CommandFailure) in
+        let inventory =
             includingNames
-                ? try await cluster.inventory(
-                    includingNamesOf: collection, named, isExhaustive: true)
-                : try await cluster.inventory(collection: collection, named, isExhaustive: true)
-        }
+            ? try await cluster.inventory(includingNamesOf: collection, named, isExhaustive: true)
+            : try await cluster.inventory(collection: collection, named, isExhaustive: true)
         if let gap = inventory.undescribed { throw CommandFailure(gap) }
         let skipped = includingUnconverted || !named.isEmpty ? [] : inventory.unconverted
         Omissions.note(unconverted: skipped)
@@ -141,5 +139,16 @@ package struct ClusterVolumes: Sendable {
             )
         }
         return found
+    }
+
+    /// Like ``ids(in:includingUnconverted:includingNames:)``, for a command without a session.
+    package func ids(
+        _ masters: MasterList, includingUnconverted: Bool = false, includingNames: Bool = true
+    ) throws -> [VolumeID] {
+        guard collection != nil else { return try numbers.ids() }
+        return try AdminSession.running(masters) {
+            try await ids(
+                in: $0, includingUnconverted: includingUnconverted, includingNames: includingNames)
+        }
     }
 }

@@ -199,9 +199,12 @@ def tiered(cluster, _, files):
 
 def pauses(cluster, tools, files):
     cluster.start(3, flags=["-vacuumIntervalSeconds=1"])
+    cluster.run("volume grow -collection=kept")
     shell = tools.open_shell()
     print("lock\nvolume.vacuum.disable", file=shell.stdin, flush=True)
     cluster.wait("both notes", lambda: "holds the admin lock" in cluster.run("status", says="The automatic vacuum is off, for "))
+    for flag in "-dryRun", "-yes":
+        cluster.run("collection delete", flag, "kept", code=1, says="already locked by")
     shell.kill()
     cluster.wait("the end of the lock", lambda: "admin lock" not in cluster.run("status", says="vacuum is off"))
     tools.shell("volume.vacuum.enable")

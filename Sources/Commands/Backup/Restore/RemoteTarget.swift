@@ -105,11 +105,8 @@ package struct RemoteTarget: RestoreTarget {
     }
 
     package func replicate(_ id: VolumeID, as replication: ReplicaPlacement) async throws {
-        do throws(JobFailure) {
-            try await cluster.perform(.replication(replication), id)
-        } catch {
-            throw ClientFailure("its replication was not set: \(error.text)")
-        }
+        try await cluster.perform(
+            .replication(replication), id, orElse: "its replication was not set")
         _ = try await cluster.awaitPlacement(of: id)
         // `awaitPlacement` gives up on a copy that shows no progress, as during a long
         // verification. Keep waiting while the job exists.

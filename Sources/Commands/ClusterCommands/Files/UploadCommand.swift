@@ -116,7 +116,7 @@ struct UploadCommand: Previewable {
     var makesCopies: Bool { true }
 
     func preview(_ preview: Preview) throws {
-        try AdminSession.reading(transfer.master) { try await $0.checkRoom(for: uploadOptions) }
+        try AdminSession.running(transfer.master) { try await $0.checkRoom(for: uploadOptions) }
         func add(_ path: String) {
             preview.add(path) {
                 "would be uploaded (\(try ChunkReader.size(of: path).map(Quantity.size) ?? "a stream"))"

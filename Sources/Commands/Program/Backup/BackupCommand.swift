@@ -108,7 +108,7 @@ struct BackupCommand: Previewable {
         }
         let options = try options()
         let directory = BackupDirectory(directory, console: .terminal)
-        try AdminSession.reading(masters) { cluster in
+        try AdminSession.running(masters) { cluster in
             try await BackupRun.preview(
                 from: RemoteSource(cluster, console: .terminal), to: directory, options,
                 report: preview.report)

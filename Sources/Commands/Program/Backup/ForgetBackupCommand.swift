@@ -39,7 +39,7 @@ struct ForgetBackupCommand: Previewable {
         let name = Dictionary(
             uniqueKeysWithValues: BackupReporter.name(
                 directory: directory, scope: try scope.scope()))
-        try AdminSession.reading(admin.masters) { cluster in
+        try AdminSession.running(admin.masters) { cluster in
             await preview.ask(directory) {
                 let known = try await cluster.client.find(
                     ClusterReport.self, at: "/cluster/report")?

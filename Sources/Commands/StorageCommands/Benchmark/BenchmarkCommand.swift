@@ -97,7 +97,7 @@ struct BenchmarkCommand: Previewable {
     func preview(_ preview: Preview) throws {
         if writes {
             let options = UploadOptions(collection: collection, replication: replication)
-            try AdminSession.reading(master) { try await $0.checkRoom(for: options) }
+            try AdminSession.running(master) { try await $0.checkRoom(for: options) }
             preview.add("collection \(collection)") {
                 "would get \(Quantity.count(count, "file")) of \(size) bytes"
             }
