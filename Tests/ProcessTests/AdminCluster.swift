@@ -1,4 +1,6 @@
 import Foundation
+import Model
+import TestSupport
 import Testing
 
 /// A master and volume servers in processes of their own, for the commands that look after a cluster.
@@ -9,6 +11,8 @@ final class AdminCluster {
     /// `host:port.grpcPort` of the master.
     let address: String
     private(set) var servers: [Child] = []
+    /// `host:port` of the volume servers that run SeaweedFS, by their numbers.
+    private var seaweedFSServers: [Int: String] = [:]
 
     /// Starts them and waits until the servers have joined; `prepare` may fill their parent directory.
     init(
@@ -22,6 +26,22 @@ final class AdminCluster {
         let line = master.errors.split(separator: "\n").first { $0.contains("gRPC on port") }
         address = try #require(line?.split(separator: " ").last.map(String.init))
         for _ in 0..<count { try start() }
+    }
+
+    /// Starts a master of SeaweedFS, which keeps no catalog, and weed's volume servers under it.
+    init(serversUnderSeaweedFS count: Int) throws {
+        try FileManager.default.createDirectory(at: url, withIntermediateDirectories: true)
+        let port = try FreePorts.pair().master
+        master = try Child(
+            [
+                "master", "-mdir=\(url.path)", "-ip=127.0.0.1", "-ip.bind=127.0.0.1",
+                "-port=\(port)", "-peers=none", "-telemetry=false",
+            ], program: SeaweedFSBinary.path)
+        address = "127.0.0.1:\(port)"
+        for _ in 0..<count {
+            try start()
+            try awaitListing(of: try server(servers.count - 1))
+        }
     }
 
     deinit { try? FileManager.default.removeItem(at: url) }
@@ -40,12 +60,49 @@ final class AdminCluster {
         return server
     }
 
+    /// Starts another volume server that runs SeaweedFS, whose volumes are in compatibility mode.
+    func startSeaweedFS() throws {
+        let path = directory(servers.count)
+        try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
+        let program = try SeaweedFSBinary.path
+        // SeaweedFS needs an index beside each data file that a test has planted.
+        _ = try Child(["fix", path], program: program).wait()
+        let port = try FreePorts.pair().volume
+        let node = "127.0.0.1:\(port)"
+        seaweedFSServers[servers.count] = node
+        servers.append(
+            try Child(
+                [
+                    "volume", "-dir=\(path)", "-mserver=\(address)", "-ip=127.0.0.1",
+                    "-ip.bind=127.0.0.1", "-port=\(port)", "-max=20",
+                ], program: program))
+        try awaitListing(of: node)
+    }
+
+    /// Waits until the master lists a volume server, in the way that SeaweedFS's masters offer too.
+    private func awaitListing(of node: String) throws {
+        let host = try #require(PeerAddress(address)).http
+        try master.waitUntil("\(node) has joined") { _ in
+            (try? Child.curl(["http://\(host)/dir/status"]))?.contains(node) == true
+        }
+    }
+
     func directory(_ number: Int) -> String { url.appending(path: "v\(number)").path }
 
     /// `host:port` of a volume server.
     func server(_ number: Int) throws -> String {
+        if let node = seaweedFSServers[number] { return node }
         let address = try #require(servers[number].address("volume server"))
         return address.replacing("http://", with: "")
+    }
+
+    /// The address of one of weed's volume servers, with its gRPC port.
+    func rpcAddress(_ number: Int) throws -> PeerAddress {
+        try servers[number].waitUntil("it serves gRPC") { $0.contains("gRPC on port") }
+        let line = servers[number].errors.split(separator: "\n").first {
+            $0.contains("gRPC on port")
+        }
+        return try #require(line?.split(separator: " ").last.flatMap { PeerAddress(String($0)) })
     }
 
     /// Runs a command on this cluster; flags of the client go before what follows `--`.

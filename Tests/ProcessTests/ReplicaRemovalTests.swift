@@ -1,4 +1,5 @@
 import Foundation
+import TestSupport
 import Testing
 
 @testable import Program
@@ -12,8 +13,10 @@ extension BlackBox {
             let fid: String
             var id: String { String(fid.prefix { $0 != "," }) }
 
-            init(replicas: Int, hasCatalog: Bool = true) throws {
-                cluster = try AdminCluster(servers: replicas, master: "-holdUpgrade=\(!hasCatalog)")
+            /// With `isMixed`, the last server runs SeaweedFS.
+            init(replicas: Int, isMixed: Bool = false) throws {
+                cluster = try AdminCluster(servers: isMixed ? replicas - 1 : replicas)
+                if isMixed { try cluster.startSeaweedFS() }
                 fid = try cluster.upload("unmistakable", "-replication=00\(replicas - 1)")
             }
 
@@ -72,11 +75,19 @@ extension BlackBox {
         }
 
         /// The other version has the same size, so the indexes alone do not show it.
+        @Test("replicas that disagree on a file stay", arguments: ["Unmistakable", nil])
+        func divergent(other: String?) throws {
+            try expectDivergentReplicasStay(try Setup(replicas: 2), other: other)
+        }
+
         @Test(
-            "replicas that disagree on a file stay", arguments: ["Unmistakable", nil],
-            [true, false])
-        func divergent(other: String?, hasCatalog: Bool) throws {
-            let setup = try Setup(replicas: 2, hasCatalog: hasCatalog)
+            "replicas that disagree on a file stay if one is on SeaweedFS", .requires(.seaweedFS),
+            arguments: ["Unmistakable", nil])
+        func divergentBesideSeaweedFS(other: String?) throws {
+            try expectDivergentReplicasStay(try Setup(replicas: 2, isMixed: true), other: other)
+        }
+
+        private func expectDivergentReplicasStay(_ setup: Setup, other: String?) throws {
             try setup.change(1, setup.fid, to: other)
             let lower = "volume replication 000 \(setup.id)"
             for refused in [try setup.delete(0), try setup.delete(1), try setup.cluster.run(lower)]

@@ -1,26 +1,29 @@
 import Foundation
+import Model
+import PeerCalls
+import Sockets
+import TestSupport
 import Testing
 
 extension BlackBox {
     /// Like ``AdviceTests``, for replicas that are one too many or have to go.
     @Suite("Command line: recommended commands for unwanted replicas") struct SurplusAdviceTests {
         @Test("the surplus of an over-replicated volume is deleted")
-        func overReplicated() throws {
-            let cluster = try AdminCluster(servers: 2, master: "-holdUpgrade")
-            let (fid, id) = try cluster.firstFile("001")
-            for number in 0..<2 { cluster.kill(number) }
-            for number in 0..<2 {
-                // The second byte of the superblock is the replication.
-                let file = try FileHandle(
-                    forUpdating: URL(filePath: "\(cluster.directory(number))/\(id).dat"))
-                try file.write(contentsOf: Data([3, 0]))
-                try file.close()
-                try cluster.start(number)
-            }
+        func overReplicated() async throws {
+            let cluster = try AdminCluster(servers: 1)
+            let (fid, id) = try cluster.firstFile("000")
+            try cluster.start()
+            // SeaweedFS's `volume.copy` makes this call, which adds a member.
+            let addresses = try (0..<2).map { try cluster.rpcAddress($0) }
+            let channels = PeerChannels(loops: .shared)
+            try await RemoteVolumeServer(addresses[1], channels: channels).copyVolume(
+                try #require(VolumeID(id)), from: addresses[0], diskType: "", isJoining: false
+            ) { _ in }
+            await channels.close()
             try cluster.succeed(try cluster.advice("volume replication"))
             try cluster.awaitHealth()
             #expect(try cluster.succeed("volume verify \(id)").hasPrefix("1 file in 1 replica"))
-            #expect(try cluster.get(fid, on: 2) == "unmistakable")
+            #expect(try cluster.get(fid, on: 1) == "unmistakable")
         }
 
         @Test("a replica of a deleted volume is brought back or deleted", arguments: [true, false])
@@ -37,10 +40,13 @@ extension BlackBox {
             #expect(FileManager.default.fileExists(atPath: path) == isKept)
         }
 
-        @Test("without a catalog, a server's page says to delete its damaged replica")
+        @Test(
+            "without a catalog, a server's page says to delete its damaged replica",
+            .requires(.seaweedFS))
         func damagedWithoutCatalog() throws {
-            let cluster = try AdminCluster(servers: 2, master: "-holdUpgrade")
-            let (fid, id) = try cluster.firstFile("001")
+            let cluster = try AdminCluster(serversUnderSeaweedFS: 2)
+            let fid = try cluster.upload("unmistakable", "-replication=001")
+            let id = String(fid.prefix { $0 != "," })
             try cluster.damage("unmistakable", in: id, on: 0)
             #expect(try cluster.run("volume verify \(id)").code == 1)
             try cluster.succeed(try cluster.advice("volume delete") { try cluster.page(of: 0) })
@@ -64,12 +70,15 @@ extension BlackBox {
             #expect(try !cluster.page(of: 1).contains("weed volume mark"))
         }
 
-        @Test("an unlisted replica that takes a write of its own is no longer redundant")
+        @Test(
+            "an unlisted replica that takes a write of its own is no longer redundant",
+            .requires(.seaweedFS))
         func writtenAfterComparison() throws {
-            let cluster = try AdminCluster(servers: 1, master: "-holdUpgrade")
+            let cluster = try AdminCluster(servers: 1)
             let (fid, id) = try cluster.firstFile("000")
             try cluster.plant("\(cluster.directory(0))/\(id).dat", as: id, on: 1)
-            try cluster.start()
+            // weed would refuse a write to an unlisted replica.
+            try cluster.startSeaweedFS()
             try cluster.waitUntil("compared", "cluster status") {
                 $0.output.contains("nothing needs")
             }

@@ -2821,7 +2821,7 @@ components:
         issues: {type: array, items: {$ref: "#/components/schemas/Issue"}}
         compatibility:
           type: string
-          enum: [catalogOff, legacyServer, diverged, missingMember, fingerprints, hints, comparison]
+          enum: [legacyServer, diverged, missingMember, fingerprints, hints, comparison]
           description: Why it is in compatibility mode.
         obstacle: {type: string, description: "Why its next job cannot start, or its last job failed."}
         job: {type: integer, format: int64, description: The id of its current job.}

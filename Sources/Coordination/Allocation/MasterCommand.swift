@@ -94,7 +94,7 @@ package enum MasterRefusal: Error, Sendable, Hashable, CustomStringConvertible {
         case .keyJump(let reported):
             "file key \(reported) ignored: a master never assigns keys of "
                 + "\(MasterState.reportedKeyLimit) or above"
-        case .catalogOff: "the catalog is off until every master supports it"
+        case .catalogOff: "the catalog is not enabled yet"
         }
     }
 }

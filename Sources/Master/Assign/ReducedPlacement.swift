@@ -17,8 +17,7 @@ struct ReducedPlacement {
     var placement: ReplicaPlacement? {
         let full = layout.replication
         if full.copies > 1, isDegraded, topology.whyImpossible(full) == nil { return .single }
-        guard topology.allowsFewerReplicas, topology.catalog.isEnabled,
-            let reduced = full.withOneFewer
+        guard topology.allowsFewerReplicas, let reduced = full.withOneFewer
         else { return nil }
         let shortage = PassingShortage(topology, layout: layout)
         let unlinked = shortage.unlinkedServers

@@ -18,9 +18,6 @@ struct BucketDirectory {
 
     /// Throws unless the catalog has every bucket, which that of new masters does not at first.
     private func requireComplete() throws(BucketError) {
-        guard topology.catalog.isEnabled else {
-            throw BucketError(.oldServer, "buckets need the masters' catalog: finish their upgrade")
-        }
         let isComplete =
             !isWarmingUp && !topology.servers.values.isEmpty && topology.outdated.isEmpty
             && topology.servers.values.allSatisfy { server in

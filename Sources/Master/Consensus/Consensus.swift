@@ -92,10 +92,6 @@ package struct ConsensusStatus: Sendable, Hashable {
     package internal(set) var stopped: String?
     /// This master's advertised `host:port`; empty until its port is bound.
     var advertise = ""
-    /// Whether this master is the leader and has no ``catalogBlockers``.
-    var supportsCatalog = false
-    /// The masters that prevent enabling the catalog, with reasons; set only on the leader.
-    package internal(set) var catalogBlockers: [String] = []
     /// Why the catalog cannot store its first change of a format now; set only on the leader.
     package internal(set) var formatBlockers: [StateFormat: String] = [:]
 

@@ -105,7 +105,6 @@ extension ConsensusStatus {
         stopped = leadership.stopped
         advertise = leadership.advertise
         let blockers = leadership.upgradeBlockers
-        catalogBlockers = blockers[StateFormat.catalog.rawValue] ?? []
         // Each of these features needs a newer format of the replicated state, which every master
         // must be able to read.
         for (format, use) in [
@@ -118,6 +117,5 @@ extension ConsensusStatus {
                     + $0.joined(separator: "; ")
             }
         }
-        supportsCatalog = isLeading && catalogBlockers.isEmpty
     }
 }

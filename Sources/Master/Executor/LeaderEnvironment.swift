@@ -73,12 +73,7 @@ final class LeaderEnvironment: ClusterEnvironment {
 
     func commit(_ changes: [CatalogChange]) async -> [Result<CatalogOutcome, StepError>] {
         guard !changes.isEmpty else { return [] }
-        do throws(StepError) {
-            if Task.isCancelled { throw LeaderEnvironment.stopped }
-            if let outcomes = try applyInMemory(changes) { return outcomes.map { .success($0) } }
-        } catch {
-            return changes.map { _ in .failure(error) }
-        }
+        if Task.isCancelled { return changes.map { _ in .failure(LeaderEnvironment.stopped) } }
         let refusals = changes.map(refusal)
         let readable = zip(changes, refusals).compactMap { $1 == nil ? $0 : nil }
         var results = await commits.commit(readable) { [self] in await propose($0) }[...]
@@ -86,21 +81,11 @@ final class LeaderEnvironment: ClusterEnvironment {
     }
 
     func confirmLeadership() async throws(StepError) {
-        // This command changes nothing, and masters of every release can apply it.
+        // This command changes nothing.
         let isLeading = await leadership.passes { [consensus] in
             (try? await consensus.propose(.raiseKeyCeiling(0))) != nil
         }
         guard isLeading else { throw LeaderEnvironment.ended }
-    }
-
-    /// Applies changes while the catalog is off, and otherwise returns `nil`.
-    private func applyInMemory(_ changes: [CatalogChange]) throws(StepError) -> [CatalogOutcome]? {
-        try change { shared in
-            guard !shared.topology.catalog.isEnabled else { return nil }
-            let outcomes = changes.map { shared.topology.catalog.apply($0) }
-            shared.noteCommitted(changes)
-            return outcomes
-        }
     }
 
     /// Refuses a change unless every master can decode it, because one that cannot would stop.
@@ -136,7 +121,7 @@ final class LeaderEnvironment: ClusterEnvironment {
         for (number, batch) in changes.batches(of: Topology.refreshLimit).enumerated() {
             if number > 0 { await Task.yield() }
             isCurrent = shared.change { shared in
-                guard shared.leader != nil, shared.topology.catalog.isEnabled else { return false }
+                guard shared.leader != nil else { return false }
                 shared.topology.catalog = consensus.state.catalog
                 shared.noteCommitted(Array(batch))
                 return shared.leader?.environment === self

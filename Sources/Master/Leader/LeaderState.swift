@@ -45,8 +45,8 @@ struct LeaderState {
     /// The volumes whose ``LegacyMembership`` entry the leader has yet to check against the
     /// catalog.
     ///
-    /// A volume is queued when its row changes. The leader then updates or removes the entry if it
-    /// is stale.
+    /// A volume is queued when its row changes. The leader then removes the entry, unless the
+    /// volume is still being adopted.
     var pendingLegacyUpdates: Set<VolumeID> = []
 }
 

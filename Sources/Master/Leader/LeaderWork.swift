@@ -7,8 +7,6 @@ import Locks
 
 /// The background tasks that run for the duration of a leader term.
 extension MasterCore {
-    /// How long a new leader waits to hear whether all masters support the catalog.
-    private static let supportTimeout = Duration.milliseconds(250)
     /// The pause after a failure to turn the catalog on.
     private static let enablingPause = Duration.milliseconds(100)
     /// The interval in seconds between checks for a shortage of writable volumes.
@@ -21,7 +19,7 @@ extension MasterCore {
     func lead(_ term: LeaderTerm) async {
         await withDiscardingTaskGroup { group in
             group.addTask { await self.schedule(term) }
-            group.addTask { await self.syncLegacyMembership(term) }
+            group.addTask { await self.clearLegacyMembership(term) }
             group.addTask { await self.updateOutdatedVolumes() }
             group.addTask { await self.trimMemory() }
             group.addTask { await SuspectedServers(core: self).watch() }
@@ -90,10 +88,10 @@ extension MasterCore {
         for (layout, count) in wanting { growth.growAhead(layout, count: count) }
     }
 
-    /// Waits until the leader has determined whether the catalog is on, that is, stored in Raft.
+    /// Waits until the leader has enabled the catalog, and has started its scheduler.
     ///
-    /// The catalog stays off until every master supports it. Heartbeat responses say whether it is
-    /// on, and a premature "off" would make a volume server stop using epochs.
+    /// Heartbeat responses carry the catalog's id. A volume server that got none would take the
+    /// masters for SeaweedFS's, and stop using epochs.
     func awaitCatalog() async throws(ProposalError) {
         func state() -> Bool? {
             shared.withLock { $0.leader?.term == nil ? nil : $0.leader?.environment != nil }
@@ -108,47 +106,28 @@ extension MasterCore {
     }
 
     private func schedule(_ term: LeaderTerm) async {
-        let timeout = configuration.holdsUpgrade ? .zero : MasterCore.supportTimeout + extraWait
-        // If the catalog is already on, wait without a timeout: after a `weed raft recover`, it
-        // cannot be trusted until `enableCatalog` has recorded the recovery in it.
-        if await !enableCatalog(within: consensus.state.catalog.isEnabled ? nil : timeout) {
-            await withDiscardingTaskGroup { group in
-                group.addTask { await self.execute(term) }
-                _ = await enableCatalog(within: nil)
-                group.cancelAll()
-            }
-        }
+        await enableCatalog()
         await execute(term)
     }
 
-    /// Turns the catalog on as soon as every master supports it; returns whether it is on.
-    private func enableCatalog(within timeout: Duration?) async -> Bool {
-        let deadline = timeout.map { ContinuousClock.now + $0 }
+    /// Enables the catalog, and retries until that is committed or the task is cancelled.
+    ///
+    /// After a `weed raft recover`, the same command records the recovery in an existing catalog,
+    /// which cannot be trusted until then.
+    private func enableCatalog() async {
         while !Task.isCancelled {
-            let raftStatus = consensus.raftStatus
-            if consensus.state.catalog.authority == raftStatus.authority { return true }
-            if raftStatus.supportsCatalog {
-                let command = MasterCommand.enableCatalog(authority: raftStatus.authority)
-                if (try? await consensus.propose(command)) == .catalogEnabled {
-                    logger.info("the volume catalog is on")
-                } else {
-                    try? await Task.sleep(for: MasterCore.enablingPause)
-                }
-                continue
-            }
-            let left = deadline.map { $0 - .now } ?? .seconds(1)
-            guard left > .zero else { break }
-            await masters.raftStatusChanged.wait(within: left) {
-                consensus.raftStatus.supportsCatalog
+            let authority = consensus.raftStatus.authority
+            if consensus.state.catalog.authority == authority { return }
+            let result = try? await consensus.propose(.enableCatalog(authority: authority))
+            if result == .catalogEnabled {
+                logger.info("the volume catalog is on")
+            } else {
+                try? await Task.sleep(for: MasterCore.enablingPause)
             }
         }
-        return false
     }
 
     /// Runs a new scheduler and its jobs until the task is cancelled.
-    ///
-    /// The scheduler starts from the catalog in the Raft state, which is empty while the catalog is
-    /// off.
     private func execute(_ term: LeaderTerm) async {
         guard !Task.isCancelled else { return }
         let environment = LeaderEnvironment(
@@ -177,8 +156,6 @@ extension MasterShared {
             topology.legacyMembership.expected.keys)
         leader?.pendingLegacyUpdates = marked.filter { state.catalog[$0] != nil }
         topology.catalog = state.catalog
-        topology.restrictions = [:]
-        topology.updateSoon(topology.replicaServers.keys)
         stateVersion += 1
     }
 }

@@ -7,9 +7,9 @@ import ReplicaControl
 /// Maintains ``LegacyMembership``, a table in the Raft state that predates the catalog.
 ///
 /// The table holds the active drains and, for each repaired volume, a *replica set*: the
-/// directories that have a valid replica. Masters of release 0.1 read it too.
+/// directories that have a valid replica. No new replica set is written.
 extension MasterCore {
-    /// The maximum number of replica sets committed per round.
+    /// The maximum number of replica sets deleted per round.
     private static let legacyUpdateLimit = 256
 
     /// Starts or stops draining a server or directory, and returns once the change is committed.
@@ -68,49 +68,40 @@ extension MasterCore {
         return nil
     }
 
-    /// Keeps the table's replica sets current, because new catalog rows are built from them.
-    ///
-    /// A replica set is deleted once its volume's catalog row is committed to Raft. Until every
-    /// master supports the catalog, rows exist only in the leader's memory, so the replica set is
-    /// kept and updated to match the row's members.
-    func syncLegacyMembership(_ term: LeaderTerm) async {
+    /// Deletes the replica sets of the volumes whose catalog rows have been built from them.
+    func clearLegacyMembership(_ term: LeaderTerm) async {
         while (try? await Task.sleep(for: .seconds(1))) != nil {
-            let stale = shared.withLock {
-                $0.takeLegacyUpdates(limit: MasterCore.legacyUpdateLimit)
+            let obsolete = shared.withLock {
+                $0.takeObsoleteReplicaSets(limit: MasterCore.legacyUpdateLimit)
             }
             await withDiscardingTaskGroup { group in
-                for (id, members) in stale {
-                    group.addTask { await self.commitLegacyMembers(members, of: id, term) }
-                }
+                for id in obsolete { group.addTask { await self.deleteReplicaSet(of: id, term) } }
             }
         }
     }
 
-    private func commitLegacyMembers(_ members: [DirectoryID], of id: VolumeID, _ term: LeaderTerm)
-        async
-    {
-        let isCommitted = (try? await consensus.propose(.setLegacyMembers(id, members))) != nil
+    private func deleteReplicaSet(of id: VolumeID, _ term: LeaderTerm) async {
+        let isCommitted = (try? await consensus.propose(.setLegacyMembers(id, []))) != nil
         change { shared in
             guard shared.leader?.term == term else { return }
             guard isCommitted else { return _ = shared.leader?.pendingLegacyUpdates.insert(id) }
-            shared.topology.legacyMembership.set(members, of: id)
+            shared.topology.legacyMembership.set([], of: id)
             shared.topology.update([id])
         }
     }
 }
 
 extension MasterShared {
-    /// Dequeues up to `limit` volumes with a stale replica set, each with the set to commit.
-    fileprivate mutating func takeLegacyUpdates(limit: Int) -> [(VolumeID, [DirectoryID])] {
-        var stale: [(VolumeID, [DirectoryID])] = []
-        while stale.count < limit, let id = leader?.pendingLegacyUpdates.popFirst() {
-            let row = topology.catalog[id]
+    /// Dequeues up to `limit` volumes whose replica set is no longer needed.
+    fileprivate mutating func takeObsoleteReplicaSets(limit: Int) -> [VolumeID] {
+        var obsolete: [VolumeID] = []
+        while obsolete.count < limit, let id = leader?.pendingLegacyUpdates.popFirst() {
             // Keep the replica set while the volume's catalog row is still being built
             // (`adopting`). The volume is queued again when its row leaves that stage.
-            guard row?.stage != .adopting, topology.legacyMembership.know(id) else { continue }
-            let members = topology.catalog.isEnabled ? [] : row?.members.sorted() ?? []
-            if members != topology.legacyMembership.members[id] { stale.append((id, members)) }
+            if topology.catalog[id]?.stage != .adopting, topology.legacyMembership.know(id) {
+                obsolete.append(id)
+            }
         }
-        return stale
+        return obsolete
     }
 }

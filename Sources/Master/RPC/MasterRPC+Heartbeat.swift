@@ -78,18 +78,18 @@ extension MasterRPC {
         }
     }
 
-    /// Sends another response whenever the list of masters, the catalog's authority (its id), the
-    /// role in a mirror, the server's drained directories or the count of servers change.
+    /// Sends another response whenever the list of masters, the role in a mirror, the server's
+    /// drained directories or the count of servers change.
     private func sendChanges(
         after greeted: Greeted, on connection: ConnectionID,
         _ response: RPCWriter<MasterPb_HeartbeatResponse>
     ) async throws {
         var sent = greeted.response
+        core.noteSent(authority: sent.catalogAuthority, to: greeted.server, on: connection)
         while !Task.isCancelled {
-            core.noteSent(authority: sent.catalogAuthority, to: greeted.server, on: connection)
             func isOutdated() -> Bool {
                 ![sent.masters, []].contains(core.masters.memberNames)
-                    || core.catalogAuthority != sent.catalogAuthority || core.siteWords != sent.site
+                    || core.siteWords != sent.site
                     || core.serverCount != sent.serverCount
                     || core.shared.withLock { $0.topology.drainedDirectories(of: greeted.server) }
                         != Set(sent.closedDirectories)
@@ -296,15 +296,6 @@ extension PeerAddress {
 }
 
 extension MasterCore {
-    /// The catalog's authority (its id) for heartbeat responses; 0 until the catalog is enabled.
-    ///
-    /// A stream can briefly outlive this master's leadership. The value then comes from the Raft
-    /// state instead of the topology.
-    fileprivate var catalogAuthority: UInt64 {
-        shared.withLock { $0.leader?.environment == nil ? nil : $0.topology.catalog.authority }
-            ?? consensus.state.catalog.authority
-    }
-
     /// The first two servers change nothing for leases, so they cause no further response.
     fileprivate var serverCount: UInt32 {
         let count = consensus.state.catalog.serverCount
@@ -343,7 +334,7 @@ extension MasterCore {
             $0.topologyID = topologyID
             $0.topologyEpoch = masters.topologyEpoch
             $0.masters = masters.memberNames
-            $0.catalogAuthority = catalogAuthority
+            $0.catalogAuthority = consensus.state.catalog.authority
             $0.acceptsDeltas = true
             $0.site = siteWords
             $0.serverCount = serverCount

@@ -60,11 +60,8 @@ extension MasterCore {
 
     package var replicatedState: MasterState { consensus.state }
 
-    /// The replicated catalog or, while that is not enabled, the one in the leader's memory.
-    package var newestCatalog: Catalog {
-        let stored = consensus.state.catalog
-        return stored.isEnabled ? stored : shared.withLock { $0.topology.catalog }
-    }
+    /// The catalog as of the last applied command, which a follower has too.
+    package var newestCatalog: Catalog { consensus.state.catalog }
 
     package var raftStatus: ConsensusStatus { consensus.raftStatus }
 

@@ -32,12 +32,7 @@ extension ServerNode {
     ///
     /// The first heartbeat of a stream (`isFirst`) is a baseline, so its replicas count as neither
     /// new nor removed.
-    ///
-    /// `isCatalogEnabled` is whether the catalog is enabled. A server that supports directives then
-    /// reports removals explicitly, so none is inferred from a volume's absence.
-    mutating func take(_ heartbeat: Heartbeat, isFirst: Bool, isCatalogEnabled: Bool)
-        -> ReplicaChanges
-    {
+    mutating func take(_ heartbeat: Heartbeat, isFirst: Bool) -> ReplicaChanges {
         let isFirst = isFirst || isLoading
         switch heartbeat.part {
         case .first(let count): beginList(of: count ?? 0, isFirst: isFirst)
@@ -67,7 +62,8 @@ extension ServerNode {
             }
             gone += endList(index, &changes)
         }
-        let infersRemoval = !isFirst && !isLeaving && !(supports(.directives) && isCatalogEnabled)
+        // weed reports removals explicitly, so only SeaweedFS's are inferred from an absence.
+        let infersRemoval = !isFirst && !isLeaving && !supports(.directives)
         for id in gone {
             if setAbsence(nil, of: id) != nil { changes.significant.insert(id) }
             guard let disk = volumes[id].map({ Int($0.info.diskID) }) else { continue }

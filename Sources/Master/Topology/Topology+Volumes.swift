@@ -38,19 +38,12 @@ extension Topology {
 
     /// Returns whether a volume exists but has not been adopted into the catalog yet.
     ///
-    /// Either a connected server has the volume's files but has not opened them, or the catalog is
-    /// off and only a previous leader knew the volume's servers.
+    /// That is the case if a connected server has the volume's files, but has not opened them.
     private func isAwaitingAdoption(_ id: VolumeID) -> Bool {
         let closed: [Absence?] = [.opening, .unmounted, .failed]
-        if servers.values.indices.contains(where: {
+        return servers.values.indices.contains {
             closed.contains(servers.values[$0].absence(of: id))
-        }) {
-            return true
         }
-        guard !catalog.isEnabled else { return false }
-        let earlier = previousLocations.locations(of: id).map(\.url)
-        return !earlier.isEmpty && earlier.allSatisfy { server(at: $0) == nil }
-            && !catalog.directories.values.contains { earlier.contains($0.url) }
     }
 
     /// Returns the locations of a volume; an empty `collection` matches any.

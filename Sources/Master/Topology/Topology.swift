@@ -182,8 +182,7 @@ package struct Topology {
     ) {
         let key = servers.values[position].key
         let count = servers.values[position].volumes.count
-        var changed = servers.values[position].take(
-            heartbeat, isFirst: isFirst, isCatalogEnabled: catalog.isEnabled)
+        var changed = servers.values[position].take(heartbeat, isFirst: isFirst)
         replicaCount += servers.values[position].volumes.count - count
         changed.significant.formUnion(takeShards(heartbeat, at: position))
         changed.significant.formUnion(others)

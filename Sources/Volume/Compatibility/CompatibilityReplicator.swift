@@ -94,9 +94,8 @@ package final class CompatibilityReplicator: Sendable {
     /// A file with a TTL that arrives by hint replay keeps its original append time, so that it
     /// expires on all replicas at once.
     ///
-    /// Until the masters enable the catalog, the cluster can still be downgraded to release 0.1,
-    /// which expects append times to increase. During that period the file gets the current time
-    /// instead.
+    /// Under SeaweedFS's masters, the file gets the current time instead. The volume may still
+    /// return to SeaweedFS, which expects append times to increase.
     private func applyFollowed(
         _ mutation: Mutation, to volume: Volume,
         _ completion: @escaping @Sendable (Result<ChangeReceipt, NeedleError>) -> Void

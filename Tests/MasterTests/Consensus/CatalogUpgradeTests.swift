@@ -8,27 +8,14 @@ import Testing
 @testable import Master
 @testable import MasterAPI
 
-/// How a leader turns the catalog on, and takes over from an earlier release.
+/// How a leader turns the catalog on, and takes over a state that has none.
 @Suite(.timeLimit(.minutes(2))) struct CatalogUpgradeTests {
-    private func held() -> MemoryCluster {
+    @Test func aLeaderEnablesTheCatalogAlthoughItHoldsTheUpgrade() async throws {
         let masters = MemoryCluster()
-        masters.alter(isAnnounced: false) { $0.supportsCatalog = false }
-        return masters
-    }
-
-    @Test func theCatalogStaysInMemoryUntilEveryMasterSupportsIt() async throws {
-        let cluster = try await ManagedCluster("a", "a", masters: held())
-        #expect(cluster.masters.state.catalog == Catalog())
-        #expect(cluster.lookup == ["s0:1"] && cluster.reason == nil)
-        await #expect(throws: Obstacle.self) {
-            try await cluster.perform(.move(from: nil, to: nil))
-        }
-
-        cluster.masters.alter(isAnnounced: true) { _ in }
-        await settled { cluster.masters.state.catalog[3] != nil }
-        #expect(cluster.lookup == ["s0:1"] && cluster.reason == nil)
-        for server in cluster.servers { try await cluster.core.report(server.report, from: server) }
-        #expect(try await cluster.perform(.move(from: nil, to: nil)).state == .done)
+        let core = try await makeCore(state: masters) { $0.holdsUpgrade = true }
+        try await core.awaitCatalog()
+        #expect(masters.state.catalog.authority == core.consensus.raftStatus.authority)
+        #expect(masters.state.format == .catalog)
     }
 
     @Test func recoveredMastersAdoptEveryVolumeAgain() async throws {
@@ -41,7 +28,7 @@ import Testing
         #expect(core.topology.catalog[3]?.stage == .adopting)
     }
 
-    @Test func theReplicaSetOfAnEarlierReleaseDecidesOnceAndIsCleared() async throws {
+    @Test func aStoredReplicaSetDecidesOnceAndIsCleared() async throws {
         let masters = MemoryCluster()
         _ = try await MemoryConsensus(masters, 1).propose(
             .setLegacyMembers(3, [DirectoryID("id-s1:1")]))

@@ -78,18 +78,15 @@ import WireMessages
         }
     }
 
-    @Test func serversHearOfACatalogThatIsTurnedOnLater() async throws {
-        let cluster = MemoryCluster()
-        cluster.alter(isAnnounced: false) { $0.supportsCatalog = false }
+    @Test func theFirstResponseNamesTheCatalog() async throws {
         let server = FakeServer("127.0.0.1:8081")
-        try await rpc.withMaster([server], cluster: cluster) { core, channels, address in
+        try await rpc.withMaster([server]) { core, channels, address in
             let authorities = Mutex<[UInt64]>([])
             try await reportOnce(server, channels, address) { response in
                 authorities.withLock { $0.append(response.catalogAuthority) }
-                cluster.alter(isAnnounced: true) { _ in }
-                return response.catalogAuthority == 0
+                return false
             }
-            #expect(authorities.withLock { $0 } == [0, core.consensus.raftStatus.authority])
+            #expect(authorities.withLock { $0 } == [core.consensus.raftStatus.authority])
         }
     }
 

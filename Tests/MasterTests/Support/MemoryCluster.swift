@@ -112,7 +112,6 @@ final class MemoryCluster: Sendable {
                 kept.members.map { Member(id: $0.key, role: .voter, address: $0.value) })
             raftStatus.isLeading = kept.leader == node
             raftStatus.isServing = raftStatus.isLeading && kept.serves
-            raftStatus.supportsCatalog = raftStatus.isLeading
             raftStatus.leader = kept.leader.flatMap { raftStatus.membership[$0] }
             raftStatus.successor = kept.successor.flatMap { raftStatus.membership[$0] }
             kept.alteration?(&raftStatus)

@@ -358,7 +358,7 @@ final class Leader: ClusterEnvironment, @unchecked Sendable {
 
     /// What this leader has to show for deleting a replica of a volume now.
     private func permit(_ id: VolumeID) -> Permit {
-        var isForced = catalog[id]?.stage == .deleted || !catalog.isEnabled
+        var isForced = catalog[id]?.stage == .deleted
         if case .remove(_, let rule, let isTool) = scheduler.running[id]?.request {
             isForced =
                 isForced || rule == .force || (isTool && (catalog[id]?.members.count ?? 0) <= 1)

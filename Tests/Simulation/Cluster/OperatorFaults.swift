@@ -56,9 +56,7 @@ struct OperatorFaults {
 
     /// A `weed server` keeps the master's state on its data disk, so one snapshot has both.
     func restoreWithCatalog(_ machine: Machine, _ duration: Ticks) -> Bool {
-        guard let backup = machine.usableBackup, backup.masters.catalog.isEnabled else {
-            return false
-        }
+        guard let backup = machine.usableBackup else { return false }
         // Real volume servers refuse masters from before a forced recovery, by their recovery number.
         guard backup.masters.catalog.authority == world.register.catalog.authority else {
             return false

@@ -64,7 +64,7 @@ final class RuleOperator: @unchecked Sendable {
     /// Has the leader store a rule, as its route does.
     func set(_ rule: CollectionRule) {
         let old = world.register.catalog.rules[rule.name.text]
-        guard let leader = world.leader, leader.catalog.isEnabled, old != rule else { return }
+        guard let leader = world.leader, old != rule else { return }
         world.tell("the operator sets the rule \(rule.name.text.shellWord) \(rule.flags)")
         world.timeline.spawn { _ = try? await leader.commit(.replaceRule(old, with: rule)) }
     }

@@ -9,13 +9,10 @@ import ReplicaControl
 /// The kinds of ``Step``, by their names.
 enum StepKind: String, CaseIterable {
     case record, create, copy, catchUp, reconfigure, notify, prepare, heal, compare, verify, remove
-    case compact, configure, resume, pause, audit
+    case compact, pause, audit
     case writeShards, verifyShards, rebase, rebuildShards, removeShards, plan, seal, extract
 
     var isErasure: Bool { StepKind.allCases.drop { $0 != .writeShards }.contains(self) }
-
-    /// Whether only replicas that take no directives need it, as before the catalog is on.
-    var isLegacy: Bool { self == .configure || self == .resume }
 }
 
 /// A kind of step that one run brings about again and again, and the faults that are to meet it.
@@ -104,12 +101,6 @@ extension World {
         case _ where step.isErasure: return erasure.provoke(step, set, machine)
         case .compact: return set.isWhole && command(.vacuum, id, machine)
         case .audit: return set.isAuditable && submit(.audit, id)
-        case .configure:
-            return submit(.setReplication(ReplicaPlacement(stored: chance(50) ? 1 : 10)), id)
-                && set.members.count > 1
-        case .resume:
-            // What an interrupted move of the first release leaves, whose masters have no catalog.
-            return set.isCatalogEnabled || (try? machine.server?.volumes[id]?.seal()) != nil
         case .heal:
             guard set.members.count > 1, let server = machine.server, server.isAlive else {
                 return false

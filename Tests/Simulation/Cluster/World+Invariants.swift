@@ -388,7 +388,7 @@ extension World {
     }
 
     func checkHealth(of id: VolumeID) {
-        guard let leader, leader.catalog.isEnabled, let history = oracle.volumes[id],
+        guard let leader, let history = oracle.volumes[id],
             history.isPublished, let set = ReplicaSet(id, in: leader.map), set.isLive,
             isQuiet(id, leader), isHealthy(set, leader)
         else { return }

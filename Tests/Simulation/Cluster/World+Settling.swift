@@ -18,7 +18,6 @@ extension World {
     func settle() throws(Violation) {
         tell("faults stop")
         network = Network()
-        enableCatalog()
         // Faults that are under way end first.
         try run(for: 100 * millisecond)
         for machine in machines {

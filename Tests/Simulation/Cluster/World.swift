@@ -97,7 +97,7 @@ final class World: @unchecked Sendable {
     var erasure: ErasureDisturbances { ErasureDisturbances(world: self) }
     var now: Ticks { timeline.now }
     /// Long enough for the pause before an expiry to end among faults.
-    var faultTime: Ticks { ([.pause, .configure].contains(aim?.step) ? 80 : 40) * second }
+    var faultTime: Ticks { (aim?.step == .pause ? 80 : 40) * second }
 
     func chance(_ percent: Int) -> Bool { generator.next() % 100 < percent }
 
@@ -196,13 +196,7 @@ final class World: @unchecked Sendable {
                     ? small : hasSecondCenter ? [3, 3, 3] : [3, pick(hasErasure ? 1...3 : 3...4)],
                 directories: plant == nil && chance(35) ? 2 : 1)
         }
-        if aim?.step.isLegacy == true {
-            timeline.after(faultTime - 5 * second) { self.enableCatalog() }
-        } else if plant != nil || hasOnlyCrashes || chance(85) {
-            propose(.enableCatalog(authority: generator.next() | 1))
-        } else {
-            timeline.after(pick(3...25) * second) { self.enableCatalog() }
-        }
+        propose(.enableCatalog(authority: generator.next() | 1))
         elect(after: 0)
         for _ in 0..<3 { timeline.after(400 * millisecond) { self.createVolume() } }
         chooseDisturbances()
@@ -282,7 +276,6 @@ final class World: @unchecked Sendable {
     /// `nil` if the leader does not learn the outcome.
     func commit(_ proposed: CatalogChange, by leader: Leader) -> CatalogOutcome? {
         guard !leader.hasEnded else { return nil }
-        guard leader.catalog.isEnabled else { return leader.catalog.apply(proposed) }
         guard let change = planted(proposed, by: leader) else { return nil }
         rules?.check(change, by: leader)
         guard case .catalogChanged(let outcomes) = propose(.changeCatalog([change])) else {
@@ -322,16 +315,6 @@ final class World: @unchecked Sendable {
         }
     }
 
-    /// The last master has been upgraded.
-    func enableCatalog() {
-        guard !register.catalog.isEnabled, !isOver else { return }
-        tell("the catalog is turned on")
-        coverage.count("upgrades")
-        for leader in leaders { leader.end() }
-        propose(.enableCatalog(authority: generator.next() | 1))
-        elect(after: millisecond)
-    }
-
     /// The masters start from a snapshot of their disk, and cannot tell.
     func restoreMasters(_ state: MasterState, after delay: Ticks) {
         for leader in leaders { leader.end() }
@@ -346,14 +329,13 @@ final class World: @unchecked Sendable {
 
     /// The masters start over from an outdated log, or from none.
     func recoverMasters(from log: MasterState? = nil) {
-        let wasEnabled = register.catalog.isEnabled
         for leader in leaders { leader.end() }
         register = log ?? (chance(25) ? MasterState() : chance(50) ? earlierRegister : register)
         let recovered = register.catalog
         for id in oracle.ids where recovered[id].map(folded) != oracle.volumes[id]?.row {
             buckets?.losses.note(.adoption, for: id)
         }
-        if wasEnabled { propose(.enableCatalog(authority: generator.next() | 1)) }
+        propose(.enableCatalog(authority: generator.next() | 1))
         plantRecovery(from: recovered)
         for id in oracle.ids { noteCommit(of: id) }
         elect(after: pick(100...3000) * millisecond)

@@ -5,6 +5,7 @@ Every printed command must be in docs/reference/remedies.md, and the first one o
 page against the sources, and that a scenario follows each row of it, and of the tables for backups and mirrors. WEED_BINARY names the binary.
 """
 
+import contextlib
 import importlib
 import os
 import re
@@ -21,6 +22,7 @@ import search_path  # noqa: F401
 import remedy_table
 from cells import check
 from harness import LOOPBACK
+from http2 import Link, field
 from ledger import Ledger, follow, follow_in_shell, pasted, printed_commands
 from local_cluster import Cluster, Node, run_scenarios
 from mirror import Site, Sites
@@ -350,16 +352,16 @@ def misplaced_replicas(lab, ledger):
 
 @follows("volume replication")
 def surplus_replica(lab, ledger):
-    """A new leader without a catalog takes a copied data file for one more replica."""
-    lab.start(3, flags=["-holdUpgrade"])
+    """SeaweedFS's `volume.copy` adds one more replica."""
+    lab.start(3)
     lab.grow("pics", "-count=1", "-replication=001")
     ledger.fill(1, 30)
     ledger.query += "&replication=001"
     source, _ = members = lab.members(1)
     (spare,) = set(lab.servers) - set(members)
-    with lab.stopped(*lab.masters, *lab.servers):
-        for name in "pics_1.dat", "pics_1.vif":
-            shutil.copy(source.directory / name, spare.directory)
+    with contextlib.closing(Link(spare.port + 10000)) as link:
+        copy = link.call("/volume_server_pb.VolumeServer/VolumeCopy", field(1, 1) + field(5, source.address), seconds=60)
+    check(copy.status == 0, f"the copy has failed: {copy}")
     lab.remedy("volume replication")
     with ledger.traffic():
         ledger.await_changes(20)

@@ -474,23 +474,16 @@ extension Advice {
     }
 
     private var compatibility: HealthIssue? {
-        let isOff = !view.topology.catalog.isEnabled && !blockers.isEmpty
-        guard isOff || health.count(.compatibility) > 0 else { return nil }
+        guard health.count(.compatibility) > 0 else { return nil }
         let reasons = CompatibilityCause.allCases.compactMap { cause in
             health.compatibility[cause].map {
                 "\(Quantity.count($0, "volume")): \(cause.explanation)"
             }
         }
         return HealthIssue(
-            .note,
-            reasons.isEmpty
-                ? "The catalog is off"
-                : title(.compatibility, "is", "are", "in compatibility mode"),
-            reasons: reasons + (isOff ? blockers.limited : []),
-            remedy: isOff
-                ? "Replicas are not added or moved, and a new leader forgets lost volumes, until "
-                    + "every master runs this release without `-holdUpgrade`."
-                : "They replicate as SeaweedFS does, and leave this mode automatically once its cause is gone."
+            .note, title(.compatibility, "is", "are", "in compatibility mode"), reasons: reasons,
+            remedy:
+                "They replicate as SeaweedFS does, and leave this mode automatically once its cause is gone."
         )
     }
 }
@@ -498,7 +491,6 @@ extension Advice {
 extension CompatibilityCause {
     fileprivate var explanation: String {
         switch self {
-        case .catalogOff: "the catalog is off"
         case .legacyServer: "a replica is on SeaweedFS or an earlier release"
         case .diverged: "the replicas differ"
         case .missingMember: "a replica is missing"

@@ -15,21 +15,15 @@ struct Advice {
     let unconvertedVolumes: [UnconvertedVolume]
     /// `host:port` of this master.
     let master: String
-    /// The reasons why the catalog cannot be enabled yet, one message each.
-    let blockers: [String]
     let backups: BackupSchedules
     /// The volume that ``health`` describes, or `nil` if it describes the cluster.
     var only: VolumeID?
 
-    init(
-        _ leader: ClusterView.LeaderHealth, master: String, _ blockers: [String],
-        backups: BackupSchedules
-    ) {
+    init(_ leader: ClusterView.LeaderHealth, master: String, backups: BackupSchedules) {
         view = leader.view
         health = leader.health
         unconvertedVolumes = leader.unconvertedVolumes
         self.master = master
-        self.blockers = blockers
         self.backups = backups
     }
 

@@ -14,9 +14,7 @@ struct LeaderSurvey {
     init?(_ view: ClusterView, _ core: MasterCore) {
         guard let leader = view.leader else { return nil }
         self.leader = leader
-        advice = Advice(
-            leader, master: core.advertised, view.masters.raftStatus.catalogBlockers,
-            backups: BackupHealth(core).all)
+        advice = Advice(leader, master: core.advertised, backups: BackupHealth(core).all)
         summary = ClusterSummary(leader, defaultReplication: core.configuration.defaultReplication)
         disks = DiskAdvice(advice, summary)
     }

@@ -47,8 +47,7 @@ enum VolumePage {
         let health = Health(volume, view.conditions)
         var advice = Advice(
             ClusterView.LeaderHealth(view: view, health: health, drains: []),
-            master: core.advertised,
-            core.currentMasters.raftStatus.catalogBlockers, backups: BackupHealth(core).all)
+            master: core.advertised, backups: BackupHealth(core).all)
         advice.only = id
         let issues =
             health.isWarmingUp ? [view.warmUp] : advice.volumes + advice.servers(of: volume)

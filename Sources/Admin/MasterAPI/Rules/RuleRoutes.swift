@@ -38,7 +38,7 @@ struct RuleRoutes {
             let (old, new) = try edit(rules, parameters)
             if !isForced { try requireServers(for: new, changing: old, view.topology) }
             if old != new {
-                try requireFormat(CatalogChange.replaceRule(old, with: new).format, view.topology)
+                try requireFormat(CatalogChange.replaceRule(old, with: new).format)
             }
             let lost = rules.fieldsLost(toNew: new)
             guard rules.replace(old, with: new) == .applied else {
@@ -118,13 +118,9 @@ struct RuleRoutes {
     }
 
     /// Throws unless every master can read a rule; a dry run has to notice that too.
-    private func requireFormat(_ format: StateFormat, _ topology: Topology) throws(Refusal) {
+    private func requireFormat(_ format: StateFormat) throws(Refusal) {
         if let blocker = core.raftStatus.formatBlockers[format] {
             throw Refusal(406, blocker, cause: .refused)
-        }
-        // Without the catalog, the rule would exist only in this leader's memory.
-        guard topology.catalog.isEnabled else {
-            throw Refusal(503, "the catalog is being turned on: try again", cause: .busy)
         }
     }
 

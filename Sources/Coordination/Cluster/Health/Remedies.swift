@@ -98,7 +98,7 @@ package struct Remedies<Map: ClusterMap> {
                 : set.isEncoded
                     ? try planner.replacement(in: set) : try planner.plan(.repair, for: set.id)
         } catch {
-            if error.kind == .refused, volume.set.isCatalogEnabled { return makeRoom(in: volume) }
+            if error.kind == .refused { return makeRoom(in: volume) }
         }
         return [.repair]
     }

@@ -85,7 +85,6 @@ package struct VolumeHealth: Sendable {
     /// Why a replicated volume is in compatibility mode, or `nil` if it is not.
     package var compatibilityCause: CompatibilityCause? {
         guard set.isLive, set.replicatesWithoutEpochs else { return nil }
-        if !set.isCatalogEnabled { return .catalogOff }
         if !set.supports(.directives) { return .legacyServer }
         if set.row.hasDiverged { return .diverged }
         if set.canLeaveCompatibility { return .comparison }

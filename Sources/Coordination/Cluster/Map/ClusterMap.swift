@@ -244,8 +244,7 @@ extension ClusterMap {
     /// the volume is still being adopted or converted, or the catalog lacks a member's address.
     package func memberDirectories(of id: VolumeID) -> [DirectoryRow]? {
         let catalog = catalog
-        guard catalog.isEnabled, let row = catalog[id], row.stage != .adopting,
-            row.stage != .converting
+        guard let row = catalog[id], row.stage != .adopting, row.stage != .converting
         else { return nil }
         guard row.stage == .established else { return [] }
         let members = row.members.compactMap { catalog.directories[$0] }.filter { $0.grpcPort > 0 }

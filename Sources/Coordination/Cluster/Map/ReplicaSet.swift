@@ -29,8 +29,6 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
     package let row: VolumeRow
     /// Whether ``row`` differs from the committed row.
     let isProvisional: Bool
-    /// Whether the catalog is enabled; the leader sends directives only if it is.
-    package let isCatalogEnabled: Bool
     /// The id of the catalog, which replicas add to the epochs that they store.
     let authority: UInt64
     /// The open replicas, sorted by address, followed by the absent ones.
@@ -44,10 +42,8 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
 
     /// Returns `nil` if neither the catalog nor any server knows the volume.
     package init?(_ id: VolumeID, in map: borrowing some ClusterMap) {
-        let isCatalogEnabled = map.catalog.isEnabled
         let authority = map.catalog.authority
-        var observed = map.replicas(of: id)
-        if !isCatalogEnabled { observed = observed.map { $0.replacing(status: nil) } }
+        let observed = map.replicas(of: id)
         let stored = map.catalog[id]
         let legacy = map.legacyMembership
         guard var row = stored ?? ReplicaSet.firstRow(observed, legacy, authority)
@@ -73,7 +69,6 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
         }
         self.row = row
         diskType = row.diskType
-        self.isCatalogEnabled = isCatalogEnabled
         self.authority = authority
         self.replicas = replicas
         isProvisional = row != stored
@@ -99,7 +94,6 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
         let info = VolumeInfo(id: id, collection: collection, diskType: diskType)
         row = VolumeRow(info, stage: .deleted, mode: .single)
         self.diskType = row.diskType
-        isCatalogEnabled = map.catalog.isEnabled
         authority = map.catalog.authority
         isProvisional = false
         replicas = []
@@ -241,9 +235,7 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
     package var responsive: [ObservedReplica] { members.filter { !$0.server.isSilent } }
 
     /// The level that every connected member supports.
-    package var level: ProtocolLevel {
-        isCatalogEnabled ? members.reduce(.current) { min($0, $1.level) } : .basic
-    }
+    package var level: ProtocolLevel { members.reduce(.current) { min($0, $1.level) } }
 
     /// Whether the volume has or needs several replicas, and is in compatibility mode.
     var replicatesWithoutEpochs: Bool {
@@ -260,7 +252,7 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
 
     /// Returns whether a replica will take directives once its server has reported its status.
     func awaitsStatus(of replica: ObservedReplica) -> Bool {
-        isCatalogEnabled && replica.level < replica.server.level
+        replica.level < replica.server.level
     }
 
     /// Whether the responsive members together have every acknowledged change, and so can be the

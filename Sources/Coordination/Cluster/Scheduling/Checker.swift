@@ -195,7 +195,7 @@ struct Checker<Map: ClusterMap> {
     // MARK: Availability
 
     private mutating func needsReconfiguration() -> Bool {
-        guard set.isCatalogEnabled, set.isLive, !set.responsive.isEmpty else { return false }
+        guard set.isLive, !set.responsive.isEmpty else { return false }
         let isActive = set.responsive.allSatisfy { set.isActive($0) && set.hasStoredGoal($0) }
         guard set.row.mode != .compatibility else { return !isActive || isAdoptionDue() }
         guard set.supports(.directives) else { return !isActive }
@@ -229,7 +229,7 @@ struct Checker<Map: ClusterMap> {
 
     /// Returns the ``Standby`` notices still to send, which tell replicas why they are inactive.
     private mutating func notices() -> [DirectoryID: Standby] {
-        guard set.isCatalogEnabled, set.isLive || set.row.stage == .deleted else { return [:] }
+        guard set.isLive || set.row.stage == .deleted else { return [:] }
         var notices: [DirectoryID: Standby] = [:]
         for replica in set.replicas {
             // Skip a replica that is being removed. A notice could advance the replica to the epoch
@@ -325,7 +325,6 @@ struct Checker<Map: ClusterMap> {
         {
             return job
         }
-        guard set.isCatalogEnabled else { return comparison() ?? expiry() }
         if set.members.contains(where: { $0.status?.hasFingerprints == false }),
             set.supports(.directives),
             (set.row.mode == .compatibility && set.members.count > 1)

@@ -86,7 +86,7 @@ final class Planner<Map: ClusterMap> {
 
     /// Plans a job that makes an unlisted replica a member, if the members have all its changes.
     func readmission(_ set: ReplicaSet) -> Job? {
-        guard set.isCatalogEnabled, set.hasSource || set.row.mode == .compatibility,
+        guard set.hasSource || set.row.mode == .compatibility,
             let candidate = readmissible(in: set)
         else { return nil }
         let key = candidate.server.key
@@ -159,7 +159,6 @@ final class Planner<Map: ClusterMap> {
     }
 
     private func repairOnOneDiskType(_ set: ReplicaSet) throws(Obstacle) -> Job {
-        try preconditions(of: set).requireCatalog()
         let staying = healthyMembers(set)
         // Among equally good sources, one with an idle disk lets the copy start now.
         let idle = staying.filter {
@@ -299,7 +298,6 @@ final class Planner<Map: ClusterMap> {
     func resize(_ set: ReplicaSet, to replication: ReplicaPlacement, domain: FailureDomain? = nil)
         throws(Obstacle) -> Job
     {
-        if replication.copies > set.members.count { try preconditions(of: set).requireCatalog() }
         var staying = set.members
         while staying.count > replication.copies {
             let surplus = leastUseful(staying, replication).directory

@@ -17,7 +17,6 @@ struct Preconditions<Map: ClusterMap> {
     }
 
     func requireMovable() throws(Obstacle) {
-        try requireCatalog()
         if let legacy = set.members.first(where: { !$0.supports(.directives) }) {
             throw Obstacle(.refused, legacy.server.lacksMoves)
         }
@@ -93,14 +92,6 @@ struct Preconditions<Map: ClusterMap> {
         throw Obstacle(.busy, "its replicas are being reconciled")
     }
 
-    func requireCatalog() throws(Obstacle) {
-        guard !set.isCatalogEnabled else { return }
-        throw Obstacle(
-            .refused,
-            "replicas are not added or moved until every master runs this release without "
-                + "-holdUpgrade")
-    }
-
     /// Throws unless the members may be rebased, which drops tombstones as any compaction does.
     func requireRebasable() throws(Obstacle) {
         try requireAllMembers()
@@ -113,18 +104,9 @@ struct Preconditions<Map: ClusterMap> {
         }
     }
 
-    /// Throws unless the masters can record encodings.
-    func requireErasureCoding() throws(Obstacle) {
-        try require(.erasureCoding, for: "erasure coding")
-    }
-
-    /// Throws unless every master can store `format`; `feature` names what needs it, for the
-    /// message.
-    func require(_ format: StateFormat, for feature: String) throws(Obstacle) {
+    /// Throws unless every master can store `format`.
+    func require(_ format: StateFormat) throws(Obstacle) {
         if let blocker = map.formatBlockers[format] { throw Obstacle(.refused, blocker) }
-        guard !map.catalog.isEnabled else { return }
-        throw Obstacle(
-            .refused, "\(feature) needs every master to run this release without -holdUpgrade")
     }
 
     /// Throws unless a base can be read, for a job that needs all of its data.

@@ -188,7 +188,7 @@ struct RequestPlanner<Map: ClusterMap> {
         job.collection = row.collection
         job.diskType = row.diskType
         job.steps = [.record(.put(row)), step]
-        if keys.count > 1, map.catalog.isEnabled { job.steps.append(.reconfigure(MemberChange())) }
+        if keys.count > 1 { job.steps.append(.reconfigure(MemberChange())) }
         return job
     }
 
@@ -281,7 +281,7 @@ struct RequestPlanner<Map: ClusterMap> {
     private func join(_ key: ServerKey, _ set: ReplicaSet) throws(Obstacle) -> Job {
         let replica = try replica(on: key, of: set)
         guard set.row[replica.directory] != .member else {
-            return Job(.join, set, set.isCatalogEnabled ? [.reconfigure(MemberChange())] : [])
+            return Job(.join, set, [.reconfigure(MemberChange())])
         }
         try ToolRules(set: set).checkJoin(of: replica)
         var row = set.row
@@ -374,14 +374,12 @@ struct RequestPlanner<Map: ClusterMap> {
         if !away.isEmpty {
             job.remark =
                 "the replicas on \(away.listed(8)) are deleted when those servers return"
-                + (set.isCatalogEnabled ? "" : ", if this master still leads then")
         }
         if set.isTiered { job.remark += (away.isEmpty ? "" : "; ") + TierFolder.pruneAdvice }
         return job
     }
 
     private func merge(_ set: ReplicaSet, including key: ServerKey?) throws(Obstacle) -> Job {
-        try planner.preconditions(of: set).requireCatalog()
         try planner.preconditions(of: set).requireAllMembers()
         var all = set.members
         if let key { all.append(try replica(on: key, of: set)) }

@@ -92,7 +92,6 @@ package struct SiteKeeper: Sendable {
         overview.hasUnconvertedShards = catalog.directories.values.contains {
             $0.unconvertedVolumes.contains { !catalog.contains($0) }
         }
-        if !catalog.isEnabled { overview.blocker = "its catalog is off: see weed status" }
         if let old = servers.first(where: { !$0.supports(.sites) }) {
             overview.blocker = "\(old.url) runs SeaweedFS or an earlier release: upgrade it"
         }

@@ -122,8 +122,6 @@ package struct VolumeIssue: Sendable, Hashable {
 
 /// Why a volume is in compatibility mode.
 package enum CompatibilityCause: String, Sendable, CaseIterable {
-    /// A master does not support the catalog, or runs with `-holdUpgrade`.
-    case catalogOff
     /// A member runs SeaweedFS or an earlier release.
     case legacyServer
     case diverged
