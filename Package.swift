@@ -254,9 +254,9 @@ let package = Package(
         library("Support/Security", ["Flags", "Locks", "Model", "Platform"]),
         cold("Support/Flags", ["Model"]),
         library("Support/Digests", ["COpenSSL", "Locks"]),
-        library("Support/Log", ["Locks", "Platform"]),
+        library("Support/Log", ["Locks", "Model", "Platform"]),
         library("Support/Metrics", ["Locks"]),
-        library("Support/Model", []),
+        library("Support/Model", ["Bytes"]),
         .target(
             name: "Bytes", path: "Sources/Support/Bytes",
             swiftSettings: strict + [.enableExperimentalFeature("Lifetimes")]),
@@ -355,7 +355,7 @@ let package = Package(
             ]),
         tests("MetricsTests", ["Metrics"]),
         tests("MirrorTests", ["Mirror", "Model", "ReplicaControl"]),
-        tests("ModelTests", ["Model"]),
+        tests("ModelTests", ["Locks", "Model"]),
         tests(
             "NeedlesTests",
             [

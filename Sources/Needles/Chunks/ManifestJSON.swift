@@ -1,5 +1,6 @@
 import Bytes
 import Locks
+import Model
 
 /// The fields of a chunk manifest as it is stored; any may be missing.
 struct ManifestJSON {
