@@ -33,6 +33,9 @@ package struct CivilDate: Sendable, Equatable {
             day: dayOfYear - (153 * monthsSinceMarch + 2) / 5 + 1)
     }
 
+    /// Whether the calendar has this day, unlike 30 February.
+    package var exists: Bool { CivilDate(daysSince1970: daysSince1970) == self }
+
     /// The number of the day; a day beyond the end of its month counts into the next month.
     package var daysSince1970: Int {
         let marchYear = month <= 2 ? year - 1 : year
