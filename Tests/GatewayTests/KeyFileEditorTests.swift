@@ -22,11 +22,19 @@ import Testing
         case "latin1": Array(text.utf8).replacing([0xC3, 0xA9], with: [0xE9])
         case "utf16le": ([0xFEFF] + text.utf16).flatMap { [UInt8($0 & 0xFF), UInt8($0 >> 8)] }
         case "utf16be": ([0xFEFF] + text.utf16).flatMap { [UInt8($0 >> 8), UInt8($0 & 0xFF)] }
+        case "utf32":
+            text.unicodeScalars.flatMap { scalar in
+                [0, 8, 16, 24].map { UInt8(truncatingIfNeeded: scalar.value >> $0) }
+            }
+        // Half of a surrogate pair is invalid, and must stay all the same.
+        case "broken16": encode(text, as: "utf16le").replacing([0xE9, 0], with: [0, 0xD8])
         default: Array(text.utf8)
         }
     }
 
-    private static let forms = ["utf8", "bom", "crlf", "latin1", "utf16le", "utf16be"]
+    private static let forms = [
+        "utf8", "bom", "crlf", "latin1", "utf16le", "utf16be", "utf32", "broken16",
+    ]
 
     private func key(_ accessKey: String = "NEW") throws -> Credential {
         try Credential(accessKey: accessKey, secretKey: "new-secret")

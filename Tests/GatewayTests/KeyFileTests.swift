@@ -82,6 +82,7 @@ import Testing
         #""isStatic": true"#,
         #""serviceAccountIds": ["a"]"#, #""tags": [{"key": "bucket", "value": "a"}]"#,
         #""readOnly": false"#,
+        #""comment": "C:\path""#, #""phone": 0123"#, #""owners": ["a",]"#,
         #""shipping": "a""#, #""recipient": "a""#,
         #""x": \#(String(repeating: "[", count: 99) + String(repeating: "]", count: 99))"#,
     ])

@@ -16,17 +16,16 @@ struct FormPolicy {
         guard form.items.contains(where: { Self.exempt.contains($0.name) }) else { return nil }
         identity = try Self.signer(of: form, keys)
         guard
-            let policy = Base64.decode(form["policy"] ?? "").flatMap({
-                JSONTree(parsing: Self.unescapingDollars($0))
-            })?.fields,
-            let expiry = policy["expiration"]?.text.flatMap(Timestamp.second(iso8601:)),
-            let conditions = policy["conditions"]?.items
+            let bytes = Base64.decode(form["policy"] ?? ""),
+            let policy = JSON.policy(Self.unescapingDollars(bytes)),
+            let expiry = policy["expiration"]?.text.flatMap(Timestamp.init(iso8601:)),
+            let conditions = policy["conditions"]?.oneOrMore
         else {
             throw Self.invalid(
                 "it must be JSON in Base64, with conditions and an expiration such as 2026-01-02T15:04:05Z"
             )
         }
-        guard now < expiry else {
+        guard now < expiry.seconds else {
             throw S3Error(.accessDenied, verbatim: "Invalid according to Policy: Policy expired.")
         }
         var covered = Self.exempt
@@ -85,15 +84,15 @@ struct FormPolicy {
     ///
     /// It has one of the forms `{"acl": "private"}`, `["eq", "$key", "a"]`, `["starts-with", "$key", "a/"]`
     /// and `["content-length-range", 1, 1000]`.
-    private mutating func requirements(of condition: JSONTree) throws -> [(
+    private mutating func requirements(of condition: JSON) throws -> [(
         name: String, value: String, isPrefix: Bool
     )] {
-        if case let exact = condition.fields.compactMapValues(\.text), !exact.isEmpty,
-            exact.count == condition.fields.count
+        if let fields = condition.members, !fields.isEmpty,
+            case let exact = fields.compactMapValues(\.scalarText), exact.count == fields.count
         {
             return exact.map { ($0.lowercased(), $1, false) }
         }
-        let words = condition.items.compactMap(\.text)
+        let words = condition.oneOrMore.compactMap(\.scalarText)
         switch words.count == 3 ? words[0].lowercased() : "" {
         case "content-length-range":
             guard let least = UInt64(words[1]), let most = UInt64(words[2]), least <= most,

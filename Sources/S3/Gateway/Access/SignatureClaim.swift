@@ -66,31 +66,12 @@ struct SignatureClaim {
     }
 
     private static func time(ofDate text: String) -> String {
-        HTTPDate.parse(text).map { Signer.timestamp(Int($0)) } ?? text
-    }
-
-    /// Returns the Unix second of a time such as `20260102T150405Z`.
-    static func second(_ time: String) -> Int64? {
-        let bytes = time.utf8.span
-        guard bytes.count == 16, bytes[8] == UInt8(ascii: "T"), bytes[15] == UInt8(ascii: "Z")
-        else { return nil }
-        // The fourteen digits become one number, which divisions then take apart.
-        var number = 0
-        for index in 0..<15 where index != 8 {
-            guard (0x30...0x39).contains(bytes[index]) else { return nil }
-            number = number * 10 + Int(bytes[index] - 0x30)
-        }
-        let (day, clock) = number.quotientAndRemainder(dividingBy: 1_000_000)
-        guard (1...12).contains(day / 100 % 100) else { return nil }
-        let days = CivilDate(year: day / 10_000, month: day / 100 % 100, day: day % 100)
-            .daysSince1970
-        let seconds = clock / 10_000 * 3600 + clock / 100 % 100 * 60 + clock % 100
-        return Int64(days * 86_400 + seconds)
+        HTTPDate.parse(text).map { Timestamp(seconds: $0).basicText } ?? text
     }
 
     /// Throws unless a header is at most 15 minutes off, or a URL is within its lifetime.
     func checkTime(now: Int64) throws {
-        guard let second = Self.second(time) else {
+        guard let second = Timestamp(basic: time)?.seconds else {
             throw S3Error(.accessDenied, "the request needs an x-amz-date such as 20260102T150405Z")
         }
         guard let text = lifetime else { return try Self.checkClock(second, now: now) }

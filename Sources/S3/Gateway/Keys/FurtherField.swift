@@ -56,11 +56,11 @@ enum FurtherField: Equatable {
     /// The words that make a name a remark if it ends with one, as `expiry_comment` does.
     private static let describingEnds: Set = ["comment", "description", "note", "reason"]
 
-    init(_ field: KeyFileValue.Field) {
+    init(_ field: JSON.Field) {
         let words = Self.words(of: field.name)
         let name = (words.first == "is" ? words.dropFirst() : words[...]).joined()
         let value = field.value
-        if value == .null {
+        if value.content == .null {
             self = .enabled
         } else if Self.enablingNames.contains(name) {
             self = Self.truth(of: value).map { $0 ? .enabled : .disabled } ?? .restriction
@@ -78,7 +78,7 @@ enum FurtherField: Equatable {
         }
     }
 
-    private init(status: KeyFileValue) {
+    private init(status: JSON) {
         let word = status.text?.lowercased().trimming(while: \.isWhitespace) ?? "?"
         if word.isEmpty || Self.enablingNames.contains(String(word)) {
             self = .enabled
@@ -89,14 +89,13 @@ enum FurtherField: Equatable {
         }
     }
 
-    private init(expiry: KeyFileValue) {
-        let text = expiry.text?.lowercased().trimming(while: \.isWhitespace)
-        let number =
-            if case .number(let number) = expiry { number } else { text.flatMap(Double.init) }
-        let date = text.flatMap(Self.second)
+    private init(expiry: JSON) {
+        let text = expiry.scalarText?.lowercased().trimming(while: \.isWhitespace)
+        let number = text.flatMap { Double($0) }
+        let date = text.flatMap { Timestamp(parsing: $0)?.seconds }
         let isZeroDate = date.map { $0 <= 0 } ?? false
         // For a key that never expires, SeaweedFS writes 0, MinIO the year 1970, and Go the year 1.
-        if number == 0 || text == "" || text == "never" || expiry == .flag(false)
+        if number == 0 || text == "" || text == "never" || expiry.content == .flag(false)
             || isZeroDate
         {
             self = .enabled
@@ -109,37 +108,15 @@ enum FurtherField: Equatable {
         }
     }
 
-    /// Parses a lowercase date with an optional time and zone; without a zone, it is in UTC.
-    private static func second(of text: Substring) -> Int64? {
-        let form =
-            /(\d{4})-(\d\d)-(\d\d)(?:[t ](\d\d):(\d\d)(?::(\d\d)(?:\.\d+)?)?)? ?(?:z|utc|([+-])(\d\d):?(\d\d)?)?/
-        guard let match = text.wholeMatch(of: form.asciiOnlyDigits()) else { return nil }
-        func number(_ digits: Substring?) -> Int { digits.flatMap { Int($0) } ?? 0 }
-        guard (1...12).contains(number(match.2)), number(match.4) < 24, number(match.5) < 60,
-            number(match.6) <= 60, number(match.8) < 24
-        else { return nil }
-        let days = CivilDate(year: number(match.1), month: number(match.2), day: number(match.3))
-            .daysSince1970
-        guard CivilDate(daysSince1970: days).day == number(match.3) else { return nil }
-        let offset = (match.7 == "-" ? -60 : 60) * (number(match.8) * 60 + number(match.9))
-        return Int64(
-            days * 86_400 + number(match.4) * 3600 + number(match.5) * 60 + number(match.6) - offset
-        )
-    }
-
-    private static func truth(of value: KeyFileValue) -> Bool? {
-        switch value {
-        case .flag(let flag): return flag
-        case .number(let number): return [0: false, 1: true][number]
-        case .text(let text):
-            let word = text.lowercased().trimming(while: \.isWhitespace)
-            if ["true", "yes", "on", "1"].contains(word) { return true }
-            return ["false", "no", "off", "0"].contains(word) ? false : nil
-        case .null, .list, .object, .unreadable: return nil
+    private static func truth(of value: JSON) -> Bool? {
+        guard let word = value.scalarText?.lowercased().trimming(while: \.isWhitespace) else {
+            return nil
         }
+        if ["true", "yes", "on", "1"].contains(word) { return true }
+        return ["false", "no", "off", "0"].contains(word) ? false : nil
     }
 
-    private static func seemsToLimit(_ field: KeyFileValue.Field) -> Bool {
+    private static func seemsToLimit(_ field: JSON.Field) -> Bool {
         let words = words(of: field.name)
         func has(_ some: some Sequence<String>, among known: Set<String>) -> Bool {
             some.contains {
@@ -159,7 +136,7 @@ enum FurtherField: Equatable {
             || holdsLimit(field.value)
     }
 
-    private static func holdsLimit(_ value: KeyFileValue) -> Bool {
+    private static func holdsLimit(_ value: JSON) -> Bool {
         let inner = (value.fields ?? []).lazy.map(FurtherField.init)
         return inner.contains { $0 != .remark && $0 != .enabled }
             || (value.items ?? []).contains(where: holdsLimit)

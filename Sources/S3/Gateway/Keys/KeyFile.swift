@@ -10,7 +10,7 @@ import Model
 /// status reports as a problem. ``KeyFinding/Kind`` says where each other finding shows.
 struct KeyFile {
     typealias Invalid = KeyRing.Invalid
-    private typealias Field = KeyFileValue.Field
+    private typealias Field = JSON.Field
 
     /// A key that works, at least until its identity expires.
     struct Key {
@@ -46,13 +46,13 @@ struct KeyFile {
     ) throws(Invalid) {
         self.occasion = occasion
         self.environment = environment
-        guard let value = KeyFileValue(parsing: json) else {
+        guard let value = JSON.keyFile(Array(json.utf8)) else {
             throw Invalid("it is not valid JSON in UTF-8; `jq empty <file>` shows where")
         }
         let file = try Entry(value, at: "", known: ["identities"])
         guard let identities = try file.list("identities") else { throw file.missing("identities") }
         guard !identities.isEmpty else { throw Invalid("it has no identity") }
-        for field in file.further where field.value != .null && field.value != .list([]) {
+        for field in file.further where !field.value.isNothing {
             try read(section: field)
         }
         if !file.repeated.isEmpty {
@@ -125,8 +125,7 @@ struct KeyFile {
 
     /// Throws for attached policies, which replace an identity's actions in SeaweedFS.
     private static func refusePolicies(in fields: [Field]) throws(Invalid) {
-        for field in fields where field.camelName == "policyNames" {
-            guard field.value != .null, field.value != .list([]) else { continue }
+        for field in fields where field.camelName == "policyNames" && !field.value.isNothing {
             throw Invalid("policyNames is not supported: give each identity its actions")
         }
     }
@@ -286,12 +285,12 @@ struct KeyFile {
     private struct Entry {
         /// The object's place, as `jq` names it.
         let path: String
-        private var known: [String: KeyFileValue] = [:]
+        private var known: [String: JSON] = [:]
         private(set) var further: [Field] = []
         /// The known fields that occur again with another value.
         private(set) var repeated: [String] = []
 
-        init(_ value: KeyFileValue, at path: String, known names: Set<String>) throws(Invalid) {
+        init(_ value: JSON, at path: String, known names: Set<String>) throws(Invalid) {
             self.path = path
             guard let fields = value.fields else {
                 throw Invalid("the value of \(path.isEmpty ? "the file" : path) has the wrong type")
@@ -320,8 +319,8 @@ struct KeyFile {
         }
 
         /// Returns `nil` for a list that is absent or `null`.
-        func list(_ name: String) throws(Invalid) -> [KeyFileValue]? {
-            guard let value = known[name], value != .null else { return nil }
+        func list(_ name: String) throws(Invalid) -> [JSON]? {
+            guard let value = known[name], value.content != .null else { return nil }
             guard let items = value.items else { throw wrongType(name) }
             return items
         }

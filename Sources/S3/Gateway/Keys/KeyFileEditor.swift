@@ -6,7 +6,6 @@ import Model
 /// Variables are never looked up, because only the gateway's process need have them.
 package struct KeyFileEditor {
     package typealias Invalid = KeyRing.Invalid
-    private typealias Node = JSONSource.Node
 
     /// A key with its place in the file.
     private struct Row {
@@ -27,7 +26,7 @@ package struct KeyFileEditor {
         if source.text.allSatisfy(\.isWhitespace) {
             source = JSONSource(Array(Self.emptyFile.utf8))
         }
-        if identities?.value != .list([]) { rows = try read() }
+        if identities?.items != [] { rows = try read() }
     }
 
     package var bytes: [UInt8] { source.bytes }
@@ -36,25 +35,16 @@ package struct KeyFileEditor {
 
     // MARK: Reading
 
-    private var identities: Node? { source.root.flatMap { source.field("identities", of: $0) } }
+    private var identities: JSON? { source.root?["identities"] }
 
-    private func credentials(of identity: Int) -> Node? {
-        identities.flatMap { source.field("credentials", of: source.parts(of: $0)[identity]) }
-    }
-
-    private func credential(_ index: Int, of identity: Int) -> Node? {
-        credentials(of: identity).map { source.parts(of: $0)[index] }
-    }
+    private func credentials(of identity: Int) -> JSON? { entry(nil, of: identity)?["credentials"] }
 
     private func read() throws(Invalid) -> [Row] {
         let file = try KeyFile(json: source.text, for: .edit) { "${\($0)}" }
-        func field(_ name: String, of value: KeyFileValue) -> KeyFileValue? {
-            value.fields?.first { $0.camelName == name }?.value
-        }
-        return (identities?.value.items ?? []).enumerated().flatMap { index, identity -> [Row] in
-            let name = field("name", of: identity)?.text ?? ""
-            let actions = (field("actions", of: identity)?.items ?? []).compactMap(\.text)
-            let credentials = field("credentials", of: identity)?.items ?? []
+        return (identities?.items ?? []).enumerated().flatMap { index, identity -> [Row] in
+            let name = identity["name"]?.text ?? ""
+            let actions = (identity["actions"]?.items ?? []).compactMap(\.text)
+            let credentials = identity["credentials"]?.items ?? []
             guard !credentials.isEmpty else {
                 let isOn = name == Identity.nobody.name && !file.anonymous.grants.isEmpty
                 let key = ListedKey(
@@ -63,7 +53,7 @@ package struct KeyFileEditor {
                 return [Row(key: key, identity: index, credential: nil)]
             }
             return credentials.enumerated().map { position, credential in
-                let texts = ["accessKey", "secretKey"].map { field($0, of: credential)?.text ?? "" }
+                let texts = ["accessKey", "secretKey"].map { credential[$0]?.text ?? "" }
                 let working = file.keys[texts[0]].flatMap { $0.secret == texts[1] ? $0 : nil }
                 let variables = texts.flatMap { KeyTemplate($0)?.variables ?? [] }
                 let key = ListedKey(
@@ -84,8 +74,7 @@ package struct KeyFileEditor {
     /// Returns a working key with its secret, unless the file lacks it or takes it from variables.
     package func credential(_ accessKey: String) -> Credential? {
         let row = rows.first { $0.key.accessKey == accessKey && $0.key.isOn }
-        guard let row, let node = entry(row.credential, of: row.identity),
-            let secret = source.field("secretKey", of: node)?.value.text
+        guard let row, let secret = entry(row.credential, of: row.identity)?["secretKey"]?.text
         else { return nil }
         return try? Credential(accessKey: accessKey, secretKey: secret)
     }
@@ -115,12 +104,12 @@ package struct KeyFileEditor {
         try requireUnused(key)
         let fields =
             [("accessKey", key.accessKey), ("secretKey", key.secretKey)]
-            + (expiresAt.map { [("expiration", ListedKey.text(of: $0))] } ?? [])
-        let credential = fields.map { "\"\($0)\": \(JSONSource.quoted($1))" }.joined(
+            + (expiresAt.map { [("expiration", Timestamp(seconds: $0).utcText)] } ?? [])
+        let credential = fields.map { "\"\($0)\": \(Self.quoted($1))" }.joined(
             separator: ", ")
         let identity =
-            #"{"name": \#(JSONSource.quoted(name)), "credentials": [{\#(credential)}], "#
-            + #""actions": [\#(actions.all.map(JSONSource.quoted).joined(separator: ", "))]}"#
+            #"{"name": \#(Self.quoted(name)), "credentials": [{\#(credential)}], "#
+            + #""actions": [\#(actions.all.map(Self.quoted).joined(separator: ", "))]}"#
         var new = self
         if let list = identities {
             let start = source.text == Self.emptyFile ? "\n  " : ""
@@ -147,18 +136,18 @@ package struct KeyFileEditor {
         try requireUnused(key)
         var new = self
         var index = old.credential ?? 0
-        if let end, let list = credentials(of: old.identity) {
-            let all = source.parts(of: list)
+        if let end, let list = credentials(of: old.identity), let all = list.items {
             new.source.append(source[all[index].range], to: list)
             if end < old.key.expiresAt {
-                new.set("expiration", to: ListedKey.text(of: end), index, of: old.identity)
+                new.set("expiration", to: Timestamp(seconds: end).utcText, index, of: old.identity)
             }
             index = all.count
         }
         new.set("accessKey", to: key.accessKey, index, of: old.identity)
         new.set("secretKey", to: key.secretKey, index, of: old.identity)
         if let expiresAt {
-            new.set("expiration", to: ListedKey.text(of: expiresAt), index, of: old.identity)
+            new.set(
+                "expiration", to: Timestamp(seconds: expiresAt).utcText, index, of: old.identity)
         }
         var checked = self
         let added = try checked.adopt(new, adding: key, replacing: old.key.accessKey)
@@ -198,7 +187,7 @@ package struct KeyFileEditor {
                 let list = new.credentials(of: row.identity)
             {
                 new.source.remove(index, from: list)
-            } else if let list = new.identities, list.value.items?.count != 1 {
+            } else if let list = new.identities, list.items?.count != 1 {
                 new.source.remove(row.identity, from: list)
             } else {
                 throw Invalid(
@@ -264,14 +253,14 @@ package struct KeyFileEditor {
     }
 
     /// Returns a credential, or without an `index` its identity.
-    private func entry(_ index: Int?, of identity: Int) -> Node? {
-        guard let index else { return identities.map { source.parts(of: $0)[identity] } }
-        return credential(index, of: identity)
+    private func entry(_ index: Int?, of identity: Int) -> JSON? {
+        guard let index else { return identities?.items?[identity] }
+        return credentials(of: identity)?.items?[index]
     }
 
     /// Returns the positions of the fields that disable an identity or credential.
-    private func switches(in node: Node) -> [Int] {
-        let fields = node.value.fields ?? []
+    private func switches(in node: JSON) -> [Int] {
+        let fields = node.fields ?? []
         return fields.indices.filter { FurtherField(fields[$0]) == .disabled }
     }
 
@@ -288,16 +277,19 @@ package struct KeyFileEditor {
 
     /// Sets every field of this name in a credential, or adds one.
     private mutating func set(_ name: String, to text: String, _ index: Int, of identity: Int) {
-        guard let node = credential(index, of: identity) else { return }
-        set(name, toJSON: JSONSource.quoted(text), in: node)
+        guard let node = entry(index, of: identity) else { return }
+        set(name, toJSON: Self.quoted(text), in: node)
     }
 
-    private mutating func set(_ name: String, toJSON value: String, in node: Node) {
-        let fields = source.parts(of: node).filter { $0.name == name }
+    private mutating func set(_ name: String, toJSON value: String, in node: JSON) {
+        let fields = (node.fields ?? []).filter { $0.camelName == name }
         let encoded = source.encoded(fields.isEmpty ? "\"\(name)\": \(value)" : value)
         if fields.isEmpty { source.append(encoded, to: node) }
-        for field in fields.reversed() { source[field.range] = encoded }
+        for field in fields.reversed() { source[field.value.range] = encoded }
     }
+
+    /// Returns a JSON string in ASCII, which also fits into a file in a legacy encoding such as Latin-1.
+    private static func quoted(_ text: String) -> String { JSON.quoted(text, inASCII: true) }
 
     // MARK: Checking an edit
 

@@ -1,4 +1,4 @@
-import FoundationEssentials
+import Model
 
 /// What a key file says about one key, except for its secret.
 package struct ListedKey: Sendable, Equatable {
@@ -22,14 +22,11 @@ package struct ListedKey: Sendable, Equatable {
     package let expiresAt: Int64
 
     /// The time from which the key is refused, if there is one.
-    package var expiration: String? { expiresAt == .max ? nil : Self.text(of: expiresAt) }
+    package var expiration: String? {
+        expiresAt == .max ? nil : Timestamp(seconds: expiresAt).utcText
+    }
 
     package func state(at now: Int64) -> State {
         !isOn ? .off : now < expiresAt ? .active : .expired
-    }
-
-    /// Returns a Unix second as key files have it.
-    static func text(of second: Int64) -> String {
-        Date(timeIntervalSince1970: Double(second)).ISO8601Format()
     }
 }

@@ -25,11 +25,11 @@ enum PublicPolicy {
     /// Returns the identity that has what the policy grants to everyone.
     static func grantee(of document: [UInt8], for bucket: BucketName) throws -> Identity {
         // MinIO returns a policy's `Id` as `ID`.
-        guard let policy = JSONTree(parsing: document)?.fields,
-            let statements = policy["Statement"]?.items, !statements.isEmpty,
+        guard let policy = JSON.policy(document),
+            let statements = policy["Statement"]?.oneOrMore, !statements.isEmpty,
             Set(policy.keys).isSubset(of: ["Version", "Id", "ID", "Statement"])
         else { throw malformed("a policy must be JSON with a Statement, and no field twice") }
-        let allowed = try statements.map { try allowance(of: $0.fields, for: bucket) }
+        let allowed = try statements.map { try allowance(of: $0.members ?? [:], for: bucket) }
         return Identity(
             name: Identity.nobody.name, grants: allowed.flatMap(\.grants),
             mayGetLocation: allowed.contains(where: \.hasLocation))
@@ -39,7 +39,7 @@ enum PublicPolicy {
     ///
     /// It throws for anything that would limit the statement, or let everyone change something. Other
     /// reading actions grant nothing, which only exposes less than the policy's author expects.
-    private static func allowance(of statement: [String: JSONTree], for bucket: BucketName) throws
+    private static func allowance(of statement: [String: JSON], for bucket: BucketName) throws
         -> (grants: [Identity.Grant], hasLocation: Bool)
     {
         guard
@@ -47,15 +47,17 @@ enum PublicPolicy {
                 "Effect", "Principal", "Action", "Resource",
             ]
         else { throw unsupported }
-        let actions = Set((statement["Action"]?.items ?? []).map { $0.text?.lowercased() ?? "" })
-            .subtracting(inertActions)
-        if statement["Effect"] == .text("Deny") {
+        let actions = Set(
+            (statement["Action"]?.oneOrMore ?? []).map { $0.scalarText?.lowercased() ?? "" }
+        )
+        .subtracting(inertActions)
+        if statement["Effect"]?.text == "Deny" {
             guard actions.isEmpty else { throw denial }
             return ([], false)
         }
-        let principal = statement["Principal"].map { $0.fields["AWS"] ?? $0 }
-        guard statement["Effect"] == .text("Allow"), principal?.items == [.text("*")],
-            (statement["Principal"]?.fields.count ?? 0) <= 1
+        let principal = statement["Principal"].map { $0.members?["AWS"] ?? $0 }
+        guard statement["Effect"]?.text == "Allow", principal?.oneOrMore.map(\.text) == ["*"],
+            (statement["Principal"]?.fields?.count ?? 0) <= 1
         else { throw unsupported }
         guard
             actions.allSatisfy({ action in
@@ -63,12 +65,12 @@ enum PublicPolicy {
             })
         else { throw publicWriting }
         func allows(_ action: String) -> Bool { Wildcard.fits(action, anyOf: Array(actions)) }
-        let condition = statement["Condition"].flatMap { $0 == .object([:]) ? nil : $0 }
+        let condition = statement["Condition"].flatMap { $0.fields == [] ? nil : $0 }
         let listings = try condition.map { try Self.listings(under: $0, in: bucket) }
         guard listings == nil || !allows("s3:getobject") else { throw unsupported }
         var grants: [Identity.Grant] = []
         var hasLocation = false
-        for resource in (statement["Resource"]?.items ?? []).map({ $0.text ?? "" }) {
+        for resource in (statement["Resource"]?.oneOrMore ?? []).map({ $0.scalarText ?? "" }) {
             let (isBucket, objects) = try parts(of: resource, in: bucket)
             // Listing applies to the bucket's own resource, and reading to those of its objects.
             if isBucket, allows("s3:listbucket") {
@@ -122,14 +124,14 @@ enum PublicPolicy {
     }
 
     /// Returns the listings that a condition on `s3:prefix` allows; only `StringLike` has wildcards.
-    private static func listings(under condition: JSONTree, in bucket: BucketName) throws
+    private static func listings(under condition: JSON, in bucket: BucketName) throws
         -> [Identity.Grant]
     {
-        guard condition.fields.count == 1, let (test, values) = condition.fields.first,
+        guard condition.fields?.count == 1, let (test, values) = condition.members?.first,
             ["StringEquals", "StringLike"].contains(test),
-            values.fields.count == 1, let prefixes = values.fields["s3:prefix"]?.items
+            values.fields?.count == 1, let prefixes = values.members?["s3:prefix"]?.oneOrMore
         else { throw unsupported }
-        return try prefixes.compactMap(\.text).map { prefix in
+        return try prefixes.compactMap(\.scalarText).map { prefix in
             let hasWildcard =
                 test == "StringLike" && prefix.utf8.contains { "*?".utf8.contains($0) }
             // Both operators would replace a variable, which `grant` refuses.

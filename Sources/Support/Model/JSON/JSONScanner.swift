@@ -19,7 +19,7 @@ package struct JSONScanner {
     private let isLenient: Bool
     private(set) var position: Int
 
-    /// Creates a scanner, which skips a byte order mark.
+    /// Creates a scanner, which skips byte order marks.
     ///
     /// A lenient scanner allows two slips of files that people write: a comma before a closing
     /// bracket, and control characters in a string that it skips.
@@ -27,7 +27,7 @@ package struct JSONScanner {
         self.bytes = bytes
         self.isLenient = isLenient
         position = bytes.readerIndex
-        if bytes.readableBytesView.starts(with: [0xEF, 0xBB, 0xBF]) { position += 3 }
+        while slice(position..<position + 3) == [0xEF, 0xBB, 0xBF] { position += 3 }
     }
 
     /// Reads an object or `null`, calling `member` with each name to consume that name's value.
