@@ -70,7 +70,11 @@ package enum RuleFile {
         do {
             entries = try JSONDecoder().decode([Entry].self, from: Data(bytes))
         } catch {
-            let place = lineOfSyntaxError(in: bytes).map { ": see line \($0)" } ?? ""
+            // The decoder names no line.
+            var place = ""
+            do throws(JSON.Invalid) { _ = try JSON(content) } catch {
+                place = ": see line \(error.line)"
+            }
             throw ClientFailure(
                 "\(path) is not a JSON list of rules, such as `weed collection rules -o json` prints\(place)"
             )
@@ -93,36 +97,6 @@ package enum RuleFile {
                 throw ClientFailure("\(path), rule \(index + 1): \(reason)")
             }
         }
-    }
-
-    /// Finds the first token that cannot follow its predecessor, since the decoder names no line.
-    private static func lineOfSyntaxError(in bytes: ArraySlice<UInt8>) -> Int? {
-        let pattern = #"\n|"(?:[^"\\\n]|\\["\\/bfnrtu])*"|-?\d[\d.eE+-]*|true|false|null|\S"#
-        guard let tokens = try? Regex(pattern).matchingSemantics(.unicodeScalar) else { return nil }
-        let text = String(decoding: bytes.filter { $0 != 0x0d }, as: UTF8.self)
-        // `allowed` has `s` for a string, `k` for a string that is a key, and `v` for other values.
-        var line = 1
-        var closers = [Character]()
-        var allowed = "[{sv"
-        for token in text.ranges(of: tokens).map({ text[$0] }) {
-            guard token != "\n", let first = token.first else {
-                line += 1
-                continue
-            }
-            let isValue = token.count > 1 || first.isNumber
-            let kind: Character =
-                !isValue ? first : first != "\"" ? "v" : allowed.contains("k") ? "k" : "s"
-            guard allowed.contains(kind), isValue || !first.isLetter else { return line }
-            if kind == "[" || kind == "{" { closers.append(kind == "[" ? "]" : "}") }
-            if kind == "]" || kind == "}" { closers.removeLast() }
-            switch kind {
-            case "[", "{", ",": allowed = closers.last == "}" ? "k}" : "[{sv]"
-            case "k": allowed = ":"
-            case ":": allowed = "[{sv"
-            default: allowed = closers.last.map { ",\($0)" } ?? ""
-            }
-        }
-        return allowed.isEmpty ? nil : line
     }
 
     /// Returns the content of a file with these rules.

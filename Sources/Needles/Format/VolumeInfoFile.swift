@@ -38,18 +38,18 @@ struct VolumeInfoFile: Decodable, Equatable {
     ) throws(NeedleError) {
         try change(
             paths, on: disk,
-            ["readOnly": .bool(isReadOnly), "readOnlyCanDelete": .bool(isReadOnly && canDelete)])
+            ["readOnly": .flag(isReadOnly), "readOnlyCanDelete": .flag(isReadOnly && canDelete)])
     }
 
     /// Sets the replication; an empty string selects the setting in the superblock.
     static func configure(
         _ paths: VolumePaths, on disk: any Disk, replication: String
     ) throws(NeedleError) {
-        try change(paths, on: disk, ["replication": .string(replication)])
+        try change(paths, on: disk, ["replication": .text(replication)])
     }
 
     private static func change(
-        _ paths: VolumePaths, on disk: any Disk, _ new: [String: JSONValue]
+        _ paths: VolumePaths, on disk: any Disk, _ new: [String: JSON.Value]
     ) throws(NeedleError) {
         var text = initial
         if disk.exists(paths.info) {
@@ -96,25 +96,18 @@ struct VolumeInfoFile: Decodable, Equatable {
         try write(fields, paths, on: disk)
     }
 
-    private static func fields(_ text: [UInt8]) -> [String: JSONValue]? {
-        guard
-            case .object(let fields)? = try? JSONDecoder().decode(JSONValue.self, from: Data(text))
-        else { return nil }
-        return fields
+    private static func fields(_ text: [UInt8]) -> [String: JSON.Value]? {
+        (try? JSON(text))?.members?.mapValues(\.content)
     }
 
     private static func write(
-        _ fields: [String: JSONValue], _ paths: VolumePaths, on disk: any Disk
+        _ fields: [String: JSON.Value], _ paths: VolumePaths, on disk: any Disk
     ) throws(NeedleError) {
         // SeaweedFS 4.18 ignores a file that has this field, and with it a raised replication.
         let fields = fields.filter { $0.key != "readOnlyCanDelete" || !$0.value.isDefault }
-        let encoder = JSONEncoder()
-        encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
-        guard let data = try? encoder.encode(JSONValue.object(fields)) else {
-            throw .invalid("\(paths.info) cannot be encoded as JSON: nothing was changed")
-        }
+        let bytes = Array(JSON.Value.line(ofObject: fields).utf8)
         try Needles.disk { () throws(DiskError) in
-            try disk.replaceFile(paths.info, in: paths.directory, with: Array(data))
+            try disk.replaceFile(paths.info, in: paths.directory, with: bytes)
         }
     }
 
@@ -141,48 +134,28 @@ struct VolumeInfoFile: Decodable, Equatable {
     static func corrected(_ bytes: [UInt8]) -> [UInt8] { bytes == misleading ? initial : bytes }
 }
 
-/// An arbitrary JSON value, used to preserve unknown fields when the file is rewritten.
-private enum JSONValue: Codable, Equatable {
-    case null
-    case bool(Bool)
-    case integer(Int64)
-    case number(Double)
-    case string(String)
-    case array([JSONValue])
-    case object([String: JSONValue])
-
+extension JSON.Value {
     /// Whether a field with this value may be left out.
-    var isDefault: Bool { self == .bool(false) || self == .string("") }
+    fileprivate var isDefault: Bool { self == .flag(false) || self == .text("") }
 
-    init(from decoder: any Decoder) throws {
-        let container = try decoder.singleValueContainer()
-        if container.decodeNil() {
-            self = .null
-        } else if let value = try? container.decode(Bool.self) {
-            self = .bool(value)
-        } else if let value = try? container.decode(Int64.self) {
-            self = .integer(value)
-        } else if let value = try? container.decode(Double.self) {
-            self = .number(value)
-        } else if let value = try? container.decode(String.self) {
-            self = .string(value)
-        } else if let value = try? container.decode([JSONValue].self) {
-            self = .array(value)
-        } else {
-            self = .object(try container.decode([String: JSONValue].self))
-        }
+    /// Writes an object on one line, with its names sorted.
+    fileprivate static func line(ofObject members: [String: Self]) -> String {
+        let fields = members.sorted { $0.key < $1.key }.map { "\(JSON.quoted($0)):\($1.written)" }
+        return "{\(fields.joined(separator: ","))}"
     }
 
-    func encode(to encoder: any Encoder) throws {
-        var container = encoder.singleValueContainer()
+    private var written: String {
         switch self {
-        case .null: try container.encodeNil()
-        case .bool(let value): try container.encode(value)
-        case .integer(let value): try container.encode(value)
-        case .number(let value): try container.encode(value)
-        case .string(let value): try container.encode(value)
-        case .array(let value): try container.encode(value)
-        case .object(let value): try container.encode(value)
+        case .null, .unreadable: "null"
+        case .flag(let flag): "\(flag)"
+        case .integer(let integer): "\(integer)"
+        case .number(let number): "\(number)"
+        case .text(let text): JSON.quoted(text)
+        case .list(let items): "[\(items.map(\.content.written).joined(separator: ","))]"
+        case .object(let fields):
+            Self.line(
+                ofObject: Dictionary(fields.map { ($0.name, $0.value.content) }) { first, _ in first
+                })
         }
     }
 }

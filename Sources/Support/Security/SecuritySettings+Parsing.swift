@@ -1,5 +1,5 @@
 import Flags
-import FoundationEssentials
+import Model
 
 extension SecuritySettings {
     /// Parses the text of a file: JSON if `path` ends in `.json`, otherwise TOML.
@@ -54,53 +54,27 @@ extension SecuritySettings {
     private static func json(
         _ text: String, _ path: String
     ) throws(SecurityError) -> [(String, Entry)] {
-        do {
-            let root = try JSONDecoder().decode([String: JSONSetting].self, from: Data(text.utf8))
-            return JSONSetting.object(root).entries(named: nil, source: path)
-        } catch {
+        guard let root = try? JSON(Array(text.utf8)), root.fields != nil else {
             throw SecurityError("\(path) is not a valid JSON object")
         }
-    }
-}
-
-/// Any JSON value, with scalars as text.
-private enum JSONSetting: Decodable {
-    case scalar(String)
-    case array([JSONSetting])
-    case object([String: JSONSetting])
-
-    init(from decoder: any Decoder) throws {
-        let value = try decoder.singleValueContainer()
-        if value.decodeNil() {
-            self = .scalar("")
-        } else if let text = try? value.decode(String.self) {
-            self = .scalar(text)
-        } else if let isOn = try? value.decode(Bool.self) {
-            self = .scalar("\(isOn)")
-        } else if let number = try? value.decode(Int64.self) {
-            self = .scalar("\(number)")
-        } else if let number = try? value.decode(Double.self) {
-            self = .scalar("\(number)")
-        } else if (try? decoder.unkeyedContainer()) != nil {
-            self = .array(try value.decode([JSONSetting].self))
-        } else {
-            self = .object(try value.decode([String: JSONSetting].self))
-        }
+        return entries(in: root, named: nil, source: path)
     }
 
-    /// The scalars and arrays in this value, by their dotted names.
-    func entries(named name: String?, source: String) -> [(String, SecuritySettings.Entry)] {
-        switch self {
-        case .scalar(let text): return [(name ?? "", .init(values: [text], source: source))]
-        case .array(let elements):
-            let all = elements.flatMap { $0.entries(named: name, source: source) }
-            let values = all.filter { $0.0 == name }.flatMap(\.1.values)
-            return [(name ?? "", .init(values: values, isArray: true, source: source))]
-                + all.filter { $0.0 != name }
-        case .object(let members):
+    /// Returns the scalars and arrays in a value, by their dotted names.
+    private static func entries(in json: JSON, named name: String?, source: String)
+        -> [(String, Entry)]
+    {
+        if let members = json.members {
             return members.sorted { $0.key < $1.key }.flatMap { key, value in
-                value.entries(named: name.map { "\($0).\(key)" } ?? key, source: source)
+                entries(in: value, named: name.map { "\($0).\(key)" } ?? key, source: source)
             }
         }
+        guard let items = json.items else {
+            return [(name ?? "", Entry(values: [json.scalarText ?? ""], source: source))]
+        }
+        let all = items.flatMap { entries(in: $0, named: name, source: source) }
+        let values = all.filter { $0.0 == name }.flatMap(\.1.values)
+        return [(name ?? "", Entry(values: values, isArray: true, source: source))]
+            + all.filter { $0.0 != name }
     }
 }

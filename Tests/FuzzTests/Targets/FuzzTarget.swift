@@ -7,7 +7,7 @@ struct FuzzTarget: Sendable {
 
     static let all: [FuzzTarget] = [
         EngineTargets.all, ErasureTargets.all, IndexTargets.all, HTTPTargets.all, UploadTargets.all,
-        PeerTargets.all, TokenTargets.all, GatewayTargets.all,
+        PeerTargets.all, TokenTargets.all, GatewayTargets.all, JSONTargets.all,
     ].flatMap { $0 }
 }
 

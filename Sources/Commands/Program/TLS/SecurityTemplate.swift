@@ -1,3 +1,5 @@
+import Model
+
 /// The `security.toml` that `weed certs` writes; SeaweedFS reads it too.
 struct SecurityTemplate {
     /// Where `ca.crt`, `tls.crt` and `tls.key` will be.
@@ -8,13 +10,13 @@ struct SecurityTemplate {
     let tokenKey: String?
 
     var text: String {
-        let authority = "ca = \(quoted("\(directory)/ca.crt"))"
+        let authority = "ca = \(JSON.quoted("\(directory)/ca.crt"))"
         let identity = """
-            cert = \(quoted("\(directory)/tls.crt"))
-            key = \(quoted("\(directory)/tls.key"))
+            cert = \(JSON.quoted("\(directory)/tls.crt"))
+            key = \(JSON.quoted("\(directory)/tls.key"))
             """
         var sections = [
-            "# Written by weed certs.\n[tls]\nmode = \(quoted(mode))",
+            "# Written by weed certs.\n[tls]\nmode = \(JSON.quoted(mode))",
             "[grpc]\n\(authority)",
             "[grpc.client]\n\(identity)",
             "[https.client]\nenabled = true\n\(authority)\n\(identity)",
@@ -25,23 +27,10 @@ struct SecurityTemplate {
                 "# With ca, clients of the master need a certificate.\n"
                     + "[https.master]\n\(authority)\n\(identity)",
                 "[https.volume]\n\(identity)",
-                "[jwt.signing]\nkey = \(quoted(tokenKey))\nenforce = \(mode == "require")",
+                "[jwt.signing]\nkey = \(JSON.quoted(tokenKey))\nenforce = \(mode == "require")",
             ]
             if mode == "require" { sections.append("[guard]\nenforce = true") }
         }
         return sections.joined(separator: "\n\n") + "\n"
-    }
-
-    /// Returns `text` as a quoted and escaped TOML string.
-    private func quoted(_ text: String) -> String {
-        let escaped = text.unicodeScalars.map { scalar in
-            switch scalar.value {
-            case 0x22, 0x5c: "\\\(scalar)"
-            case ..<0x10: "\\u000" + String(scalar.value, radix: 16)
-            case ..<0x20, 0x7f: "\\u00" + String(scalar.value, radix: 16)
-            default: String(scalar)
-            }
-        }
-        return "\"\(escaped.joined())\""
     }
 }
