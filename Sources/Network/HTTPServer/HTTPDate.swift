@@ -6,39 +6,43 @@ public enum HTTPDate {
     static let length = 29
     private static let days: StaticString = "ThuFriSatSunMonTueWed"
     private static let months: StaticString = "JanFebMarAprMayJunJulAugSepOctNovDec"
-    /// The last second of the year 9999.
-    private static let latest: Int64 = 253_402_300_799
-    /// The first second of the year 0000.
-    private static let earliest: Int64 = -62_167_219_200
 
     /// Formats a Unix time, clamped to the years 0 to 9999.
     public static func format(unixSeconds: Int64) -> String {
-        String(decoding: bytes(unixSeconds: unixSeconds), as: UTF8.self)
+        let text = bytes(unixSeconds: unixSeconds)
+        return String(decoding: text.indices.map { text[$0] }, as: UTF8.self)
     }
 
-    /// Formats a Unix time as 29 ASCII bytes.
-    public static func bytes(unixSeconds: Int64) -> [UInt8] {
-        let seconds = min(max(unixSeconds, earliest), latest)
+    /// Formats a Unix time without allocating, because every read needs it.
+    static func bytes(unixSeconds: Int64) -> [29 of UInt8] {
+        let seconds = min(max(unixSeconds, Timestamp.range.lowerBound), Timestamp.range.upperBound)
         let (day, rest) = floorDivide(seconds, 86_400)
         let date = CivilDate(daysSince1970: Int(day))
-        var result: [UInt8] = []
-        result.reserveCapacity(length)
-        append(days, Int(floorDivide(day, 7).rest), to: &result)
-        result += [0x2c, blank]
-        append(two: date.day, to: &result)
-        result.append(blank)
-        append(months, date.month - 1, to: &result)
-        result.append(blank)
-        append(two: date.year / 100, to: &result)
-        append(two: date.year % 100, to: &result)
-        result.append(blank)
-        append(two: Int(rest / 3600), to: &result)
-        result.append(0x3a)
-        append(two: Int(rest / 60 % 60), to: &result)
-        result.append(0x3a)
-        append(two: Int(rest % 60), to: &result)
-        result += [blank, 0x47, 0x4d, 0x54]
-        return result
+        var text = [29 of UInt8](repeating: blank)
+        @inline(__always) func put(_ names: StaticString, _ index: Int, at start: Int) {
+            // In bounds: `index` numbers one of the three-letter names.
+            for offset in 0..<3 {
+                text[start + offset] = unsafe names.utf8Start[index * 3 + offset]
+            }
+        }
+        @inline(__always) func put(_ twoDigits: Int, at start: Int) {
+            let value = UInt8(truncatingIfNeeded: twoDigits)
+            text[start] = 0x30 + value / 10
+            text[start + 1] = 0x30 + value % 10
+        }
+        put(days, Int(floorDivide(day, 7).rest), at: 0)
+        text[3] = UInt8(ascii: ",")
+        put(date.day, at: 5)
+        put(months, date.month - 1, at: 8)
+        put(date.year / 100, at: 12)
+        put(date.year % 100, at: 14)
+        put(Int(rest / 3600), at: 17)
+        text[19] = UInt8(ascii: ":")
+        put(Int(rest / 60 % 60), at: 20)
+        text[22] = UInt8(ascii: ":")
+        put(Int(rest % 60), at: 23)
+        put("GMT", 0, at: 26)
+        return text
     }
 
     /// Returns the Unix time of a date (RFC 9110, section 5.6.7), or `nil` if it is invalid.
@@ -115,33 +119,17 @@ public enum HTTPDate {
             let hour = number(bytes, time..<time + 2),
             let minute = number(bytes, time + 3..<time + 5),
             let second = number(bytes, time + 6..<time + 8),
-            hour < 24, minute < 60, second <= 60, day >= 1
+            hour < 24, minute < 60, second <= 60
         else { return nil }
         let date = CivilDate(year: year, month: month + 1, day: day)
         let dayNumber = Int64(date.daysSince1970)
-        guard CivilDate(daysSince1970: Int(dayNumber)).day == day,
-            floorDivide(dayNumber, 7).rest == weekday
-        else {
-            return nil
-        }
+        guard date.exists, floorDivide(dayNumber, 7).rest == weekday else { return nil }
         return dayNumber * 86_400 + Int64(hour * 3600 + minute * 60 + second)
     }
 
     private static func floorDivide(_ value: Int64, _ by: Int64) -> (quotient: Int64, rest: Int64) {
         let (quotient, rest) = value.quotientAndRemainder(dividingBy: by)
         return rest < 0 ? (quotient - 1, rest + by) : (quotient, rest)
-    }
-
-    private static func append(two number: Int, to result: inout [UInt8]) {
-        result.append(UInt8(0x30 + number / 10))
-        result.append(UInt8(0x30 + number % 10))
-    }
-
-    private static func append(_ names: StaticString, _ index: Int, to result: inout [UInt8]) {
-        for offset in index * 3..<index * 3 + 3 {
-            // In bounds: `index` numbers one of the three-letter names.
-            unsafe result.append(names.utf8Start[offset])
-        }
     }
 
     private static func index(

@@ -67,7 +67,8 @@ public struct HeaderWriter {
 
     /// Adds a header with an HTTP date.
     public mutating func add(_ name: StaticString, dateUnixSeconds: Int64) {
-        add(name, bytes: HTTPDate.bytes(unixSeconds: dateUnixSeconds).span)
+        let text = HTTPDate.bytes(unixSeconds: dateUnixSeconds)
+        add(name, formatted: text.span)
     }
 
     /// Adds the `X-Amz-Request-Id` header.

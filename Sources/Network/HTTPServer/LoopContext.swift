@@ -114,8 +114,7 @@ final class LoopContext {
         let second = wallClock()
         guard second != dateSecond else { return }
         dateSecond = second
-        latestDateLine =
-            Array("Date: ".utf8) + HTTPDate.bytes(unixSeconds: second) + Array("\r\n".utf8)
+        latestDateLine = Array("Date: \(HTTPDate.format(unixSeconds: second))\r\n".utf8)
         latestOKLines = Array("HTTP/1.1 200 OK\r\n".utf8) + latestDateLine
     }
 

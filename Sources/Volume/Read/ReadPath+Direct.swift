@@ -88,9 +88,8 @@ extension ReadPath {
         }
         EntityTag(found.checksum).withSpan { headers.add("Etag", formatted: $0) }
         if found.lastModified > 0 {
-            LastModified(min(found.lastModified, headers.second)).withSpan {
-                headers.add("Last-Modified", formatted: $0)
-            }
+            let second = Int64(clamping: min(found.lastModified, headers.second))
+            headers.add("Last-Modified", dateUnixSeconds: second)
         }
     }
 }

@@ -170,9 +170,8 @@ struct ReadResponse: Sendable {
         if let contentRange { headers.add("Content-Range", contentRange) }
         if let tag { tag.withSpan { headers.add("Etag", bytes: $0) } }
         if let lastModified {
-            LastModified(min(lastModified, headers.second)).withSpan {
-                headers.add("Last-Modified", bytes: $0)
-            }
+            let second = Int64(clamping: min(lastModified, headers.second))
+            headers.add("Last-Modified", dateUnixSeconds: second)
         }
         if isMessage { headers.add("X-Content-Type-Options", "nosniff") }
     }

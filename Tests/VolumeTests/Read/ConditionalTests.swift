@@ -6,9 +6,7 @@ import Testing
 @Suite("Conditional requests")
 struct ConditionalTests {
     private static func format(_ seconds: UInt64) -> String {
-        LastModified(seconds).withSpan { span in
-            String(decoding: (0..<span.count).map { span[$0] }, as: UTF8.self)
-        }
+        HTTPDate.format(unixSeconds: Int64(seconds))
     }
 
     @Test(
@@ -21,11 +19,10 @@ struct ConditionalTests {
             (951_782_400, "Tue, 29 Feb 2000 00:00:00 GMT"),
             (4_107_542_399, "Sun, 28 Feb 2100 23:59:59 GMT"),
             (4_107_542_400, "Mon, 01 Mar 2100 00:00:00 GMT"),
-            (1_099_511_627_775, "Mon, 20 Feb 36812 00:36:15 GMT"),
         ] as [(UInt64, String)])
     func dates(seconds: UInt64, text: String) {
         #expect(Self.format(seconds) == text)
-        if text.utf8.count == 29 { #expect(HTTPDate.parse(text) == Int64(seconds)) }
+        #expect(HTTPDate.parse(text) == Int64(seconds))
     }
 
     @Test("reading is the inverse of writing, day by day over many centuries")
