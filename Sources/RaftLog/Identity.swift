@@ -1,5 +1,5 @@
+import Model
 import Raft
-import Glibc
 import Platform
 
 /// The text file `IDENTITY`, which preserves a master's node id and cluster id even if its Raft log
@@ -69,27 +69,5 @@ struct Identity: Equatable {
     }
 
     /// Returns the current time, formatted like `2026-01-03T10:11:12Z`.
-    static func now() -> String { DateText.second(unixSeconds: UInt64(WallClock.seconds)) }
-}
-
-/// Formats Unix times as ISO 8601 in UTC.
-public enum DateText {
-    /// Returns a date such as `2026-01-03`.
-    public static func day(unixSeconds: UInt64) -> String {
-        String(second(unixSeconds: unixSeconds).prefix(10))
-    }
-
-    /// Returns a timestamp such as `2026-01-03T10:11:12Z`.
-    public static func second(unixSeconds: UInt64) -> String {
-        // Clamp implausible times to the end of the year 9999.
-        var seconds = time_t(min(unixSeconds, 253_402_300_799))
-        var parts = unsafe tm()
-        unsafe gmtime_r(&seconds, &parts)
-        let date = unsafe [parts.tm_year + 1900, parts.tm_mon + 1, parts.tm_mday]
-        let time = unsafe [parts.tm_hour, parts.tm_min, parts.tm_sec]
-        func text(_ values: [CInt], _ separator: String) -> String {
-            values.map { $0 < 10 ? "0\($0)" : "\($0)" }.joined(separator: separator)
-        }
-        return text(date, "-") + "T" + text(time, ":") + "Z"
-    }
+    static func now() -> String { Timestamp(seconds: WallClock.seconds).utcText }
 }

@@ -1,5 +1,6 @@
 package import Access
 import Allocation
+import Model
 package import Pages
 import Platform
 import RPC
@@ -67,9 +68,8 @@ extension MasterCore {
         // Such texts sort as their times do. A time far ahead comes from a wrong clock.
         let now = WallClock.seconds
         let length = Enforcement.migrationSeconds
-        let recent =
-            DateText.second(
-                unixSeconds: now - min(now, length))...DateText.second(unixSeconds: now + length)
+        let earliest = Timestamp(seconds: now - min(now, length)).utcText
+        let recent = earliest...Timestamp(seconds: now + length).utcText
         return takeoverTime.map(recent.contains) == true ? .migrating : .inherited
     }
 

@@ -16,7 +16,7 @@ package final class MasterCore: Sendable {
     package let logger: Logger
     /// Whether this master took over the directory of a SeaweedFS master.
     let isSuccessor: Bool
-    /// When this master first ran in the directory of a SeaweedFS master, as `DateText` writes it.
+    /// When this master first ran in the directory of a SeaweedFS master, as `Timestamp.utcText` writes it.
     let takeoverTime: String?
     /// The recent log messages, for the status page.
     package let events: EventLog

@@ -113,7 +113,8 @@ final class AccessRecorder {
 
     private func open(_ now: UInt64) {
         second = now
-        opening = ByteBuffer(string: #"{"ts":"\#(Logger.universalSecond(Int(clamping: now)))."#)
+        let time = Timestamp(seconds: now).utcText("YYYY-MM-DDThh:mm:ss")
+        opening = ByteBuffer(string: #"{"ts":"\#(time)."#)
     }
 }
 

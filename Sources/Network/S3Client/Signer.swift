@@ -1,5 +1,4 @@
 import Digests
-import Glibc
 import Model
 
 /// One request to a bucket.
@@ -52,7 +51,7 @@ package struct Signer: Sendable, CustomReflectable {
     func sign(_ request: S3Request, for url: TierURL, at unixSeconds: Int) -> (
         target: String, headers: [(name: String, value: String)]
     ) {
-        let time = Self.timestamp(unixSeconds)
+        let time = Timestamp(seconds: unixSeconds).basicText
         let key = request.key.split(separator: "/" as Character, omittingEmptySubsequences: false)
             .map { Self.escaped(String($0)) }
         let path =
@@ -85,14 +84,5 @@ package struct Signer: Sendable, CustomReflectable {
 
     private static func escaped(_ text: String) -> String {
         PercentEncoding.encode(text.utf8, keeping: \.isUnreserved)
-    }
-
-    /// Returns a time such as `20260102T150405Z`.
-    package static func timestamp(_ unixSeconds: Int) -> String {
-        var (time, parts) = unsafe (unixSeconds, tm())
-        unsafe gmtime_r(&time, &parts)
-        var text = [UInt8](repeating: 0, count: 32)
-        let count = unsafe strftime(&text, text.count, "%Y%m%dT%H%M%SZ", &parts)
-        return String(decoding: text[..<count], as: UTF8.self)
     }
 }

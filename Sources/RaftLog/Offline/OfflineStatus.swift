@@ -116,7 +116,7 @@ extension RaftOffline {
         }
     }
 
-    /// Returns when the state in a directory was created, as ``DateText`` writes it.
+    /// Returns when the state in a directory was created, as `Timestamp.utcText` writes it.
     package static func created(_ directory: String) -> String? { identity(directory)?.created }
 
     private static func identity(_ directory: String) -> Identity? {

@@ -1,4 +1,5 @@
 import Glibc
+import Model
 import Platform
 
 extension Logger {
@@ -84,37 +85,15 @@ extension Logger {
 
     /// Formats the local time of `secondsAgo` seconds ago, with milliseconds.
     public static func localTime(secondsAgo: Int64 = 0) -> String {
-        time(secondsAgo: secondsAgo, isUniversal: false)
+        now(minus: secondsAgo).localText("YYYY-MM-DD hh:mm:ss.fff")
     }
 
     /// Formats the current UTC time as RFC 3339, with milliseconds.
-    static func universalTime() -> String { time(secondsAgo: 0, isUniversal: true) }
+    static func universalTime() -> String { now(minus: 0).utcText("YYYY-MM-DDThh:mm:ss.fffZ") }
 
-    /// Formats a Unix time as RFC 3339 in UTC, without the fraction and the zone.
-    package static func universalSecond(_ second: Int) -> String { text(second, isUniversal: true) }
-
-    private static func time(secondsAgo: Int64, isUniversal: Bool) -> String {
-        var time = timespec()
-        unsafe clock_gettime(CLOCK_REALTIME, &time)
-        // Adding 1000 and dropping the first digit pads the number to three digits.
-        let milliseconds = String(1000 + time.tv_nsec / 1_000_000).dropFirst()
-        let second = text(time.tv_sec - Int(secondsAgo), isUniversal: isUniversal)
-        return "\(second).\(milliseconds)\(isUniversal ? "Z" : "")"
-    }
-
-    private static func text(_ second: Int, isUniversal: Bool) -> String {
-        var second = second
-        var parts = unsafe tm()
-        if isUniversal {
-            unsafe gmtime_r(&second, &parts)
-        } else {
-            unsafe localtime_r(&second, &parts)
-        }
-        func two(_ value: CInt) -> String { value < 10 ? "0\(value)" : "\(value)" }
-        let date = "\(1900 + Int(unsafe parts.tm_year))-\(two(unsafe parts.tm_mon + 1))"
-        let clock = "\(two(unsafe parts.tm_hour)):\(two(unsafe parts.tm_min))"
-        let day = two(unsafe parts.tm_mday)
-        return "\(date)-\(day)\(isUniversal ? "T" : " ")\(clock):\(two(unsafe parts.tm_sec))"
+    private static func now(minus seconds: Int64) -> Timestamp {
+        let (second, rest) = WallClock.nanoseconds.quotientAndRemainder(dividingBy: 1_000_000_000)
+        return Timestamp(seconds: Int64(second) - seconds, nanoseconds: Int(rest))
     }
 }
 

@@ -40,10 +40,12 @@ struct FileAttributes: Sendable, Equatable {
 }
 
 extension FileAttributes {
+    /// The Unix seconds of the years 1 to 9999, which a list can hold.
+    private static let times = -62_135_596_800...253_402_300_799
+
     init(_ status: stat) {
         size = status.st_mode & S_IFMT == S_IFDIR ? 0 : UInt64(max(0, status.st_size))
-        seconds = min(
-            max(status.st_mtim.tv_sec, UTCTime.range.lowerBound), UTCTime.range.upperBound)
+        seconds = min(max(status.st_mtim.tv_sec, Self.times.lowerBound), Self.times.upperBound)
         nanoseconds = Int32(status.st_mtim.tv_nsec)
         mode = UInt16(status.st_mode & 0o7777)
     }

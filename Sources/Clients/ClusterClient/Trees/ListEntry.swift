@@ -34,10 +34,13 @@ struct ListEntry: Sendable, Equatable {
         }
         return [
             id.map { "/\($0)" } ?? "dir", "./\(escaped)", "v\(version)", "\(attributes.size)B",
-            UTCTime.text(seconds: attributes.seconds, nanoseconds: attributes.nanoseconds),
+            Timestamp(seconds: attributes.seconds, nanoseconds: Int(attributes.nanoseconds))
+                .utcText(Self.timeLayout),
             "0o" + String(0o10000 + mode, radix: 8).dropFirst(),
         ].joined(separator: "\t")
     }
+
+    private static let timeLayout = "YYYY-MM-DDThh:mm:ss.fffffffffZ"
 
     /// Whether a byte separates or quotes fields.
     private static func isFiller(_ byte: UInt8) -> Bool {
@@ -116,7 +119,8 @@ struct ListEntry: Sendable, Equatable {
         guard modeField.count == 6, let mode = number(modeField, "0o", radix: 8) else {
             throw Self.expected("a mode such as 0o0644", modeField)
         }
-        guard let time = UTCTime.parse(timeField) else {
+        let timeText = String(decoding: timeField, as: UTF8.self)
+        guard let time = Timestamp(utc: timeText, layout: Self.timeLayout) else {
             throw Self.expected("a time such as 2026-01-31T14:05:00.000000000Z", timeField)
         }
         guard let size = number(sizeField, "", "B") else {
@@ -133,7 +137,8 @@ struct ListEntry: Sendable, Equatable {
         path = try Self.unescaped(name)
         version = UInt32(count)
         attributes = FileAttributes(
-            size: size, seconds: time.seconds, nanoseconds: time.nanoseconds, mode: UInt16(mode))
+            size: size, seconds: Int(time.seconds), nanoseconds: Int32(time.nanoseconds),
+            mode: UInt16(mode))
     }
 
     private static func unescaped(_ text: ArraySlice<UInt8>) throws(Problem) -> [UInt8] {

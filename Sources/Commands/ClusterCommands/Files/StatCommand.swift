@@ -33,7 +33,7 @@ struct StatCommand: Runnable {
 
         /// The details that the file has, by the names under which they are printed.
         var texts: [(name: String, value: String)] {
-            let modified = details.modified.map { UTCTime.text(seconds: Int($0)) }
+            let modified = details.modified.map { Timestamp(seconds: $0).utcText }
             return [
                 ("name", details.name), ("type", details.type), ("modified", modified),
                 ("eTag", details.eTag),
@@ -51,7 +51,7 @@ struct StatCommand: Runnable {
             var json = JSONWriter()
             let checker = FileChecker(client)
             json.begin(.array)
-            await OrderedWork.run(fids, parallel: transfer.parallel) { fid -> Outcome in
+            await Window.inOrder(fids, width: transfer.parallel) { fid -> Outcome in
                 do throws(ClusterError) {
                     let details = FileDetails(try await checker.check(fid))
                     let servers = try await client.locate(fid, forReading: true).urls

@@ -1,6 +1,5 @@
 import Backup
 import CommandSupport
-import FoundationEssentials
 import Model
 import Platform
 import ReplicaControl
@@ -14,9 +13,9 @@ struct GenerationList {
     private var table: String {
         var table = TextTable("GENERATION#", "STARTED", "STATE", "VOLUMES#", "SIZE#")
         for row in summaries {
-            let time = Date(timeIntervalSince1970: Double(row.generation.started))
+            let time = Timestamp(seconds: row.generation.started)
             table.add(
-                "\(row.generation.number)", time.formatted(.iso8601), row.state.rawValue,
+                "\(row.generation.number)", time.utcText, row.state.rawValue,
                 "\(row.whole) of \(row.volumes)", Quantity.size(row.bytes))
         }
         return table.text

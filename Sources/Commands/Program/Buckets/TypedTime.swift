@@ -134,8 +134,7 @@ struct TypedTime: FlagValue, Sendable {
         let today = (second + (fixed ?? Moment.zone(at: second).offset)) / 86_400
         var date = CivilDate(daysSince1970: today - (daysAgo ?? 0))
         if let month, let day { date = CivilDate(year: year ?? date.year, month: month, day: day) }
-        guard (1971...2261).contains(date.year), (1...12).contains(date.month),
-            CivilDate(daysSince1970: date.daysSince1970) == date
+        guard (1971...2261).contains(date.year), date.exists
         else { throw UsageError("\(argument.debugDescription) is no valid date") }
         let local = date.daysSince1970 * 86_400 + (secondOfDay ?? 0)
         let moments = (fixed.map { [$0] } ?? localOffsets(at: local)).map {

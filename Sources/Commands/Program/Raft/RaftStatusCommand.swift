@@ -3,6 +3,7 @@ import CommandSupport
 import Flags
 import Glibc
 import Master
+import Model
 import Raft
 import RaftLog
 import ReplicaControl
@@ -119,7 +120,7 @@ enum RaftStatusText {
     }
 
     private static func date(_ seconds: UInt64) -> String {
-        DateText.day(unixSeconds: seconds)
+        Timestamp(seconds: seconds).utcDay
     }
 }
 

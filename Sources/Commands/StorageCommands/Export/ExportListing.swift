@@ -2,7 +2,6 @@ import Backup
 import Bytes
 import ClusterClient
 import CommandSupport
-import Glibc
 import Model
 import Needles
 import ReplicaControl
@@ -56,34 +55,12 @@ final class ExportListing: ExportList {
 
 /// Formats and parses times such as `2006-01-02T15:04:05`, in the local time zone.
 enum ExportTime {
-    static func text(_ seconds: UInt64) -> String {
-        var time = time_t(clamping: seconds)
-        var fields = unsafe tm()
-        unsafe localtime_r(&time, &fields)
-        var text = [CChar](repeating: 0, count: 32)
-        let count = unsafe strftime(&text, text.count, "%Y-%m-%dT%H:%M:%S", &fields)
-        return String(decoding: text[..<count].map { UInt8(bitPattern: $0) }, as: UTF8.self)
-    }
+    private static let layout = "YYYY-MM-DDThh:mm:ss"
+
+    static func text(_ seconds: UInt64) -> String { Timestamp(seconds: seconds).localText(layout) }
 
     /// Parses a time to Unix seconds, or returns `nil` if it is invalid; times before 1970 give 0.
     static func parse(_ text: String) -> UInt64? {
-        guard let match = text.wholeMatch(of: /(\d{4})-(\d\d)-(\d\d)T(\d\d):([0-5]\d):([0-5]\d)/)
-        else { return nil }
-        let parts = [match.1, match.2, match.3, match.4, match.5, match.6].compactMap { CInt($0) }
-        guard parts.count == 6 else { return nil }
-        var fields = unsafe tm()
-        unsafe fields.tm_year = parts[0] - 1900
-        unsafe fields.tm_mon = parts[1] - 1
-        unsafe fields.tm_mday = parts[2]
-        unsafe fields.tm_hour = parts[3]
-        unsafe fields.tm_min = parts[4]
-        unsafe fields.tm_sec = parts[5]
-        unsafe fields.tm_isdst = -1
-        let seconds = unsafe mktime(&fields)
-        // Reject dates such as February 30, which `mktime` moves to the next month.
-        guard unsafe fields.tm_mday == parts[2], unsafe fields.tm_mon == parts[1] - 1 else {
-            return nil
-        }
-        return UInt64(clamping: seconds)
+        Timestamp(local: text, layout: layout).map { UInt64(clamping: $0.seconds) }
     }
 }
