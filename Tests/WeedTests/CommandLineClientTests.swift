@@ -1,7 +1,6 @@
 @testable import ClusterClient
 import Glibc
 import Platform
-import Synchronization
 import TestSupport
 import Testing
 
@@ -103,23 +102,5 @@ struct CommandLineClientTests {
         // a plain call knows nothing of the characters that stand for bytes
         #expect(unsafe access(root.file(name), F_OK) == -1)
         #expect(unsafe access(PathText.path(root.file(name)), F_OK) == 0)
-    }
-
-    @Test("work is delivered in order, and little of it is under way")
-    func ordered() async {
-        let running = Atomic(0)
-        let most = Atomic(0)
-        var delivered: [Int] = []
-        await OrderedWork.run(0..<200, parallel: 5) { number in
-            let now = running.add(1, ordering: .relaxed).newValue
-            most.max(now, ordering: .relaxed)
-            for _ in 0..<(number % 7) { await Task.yield() }
-            running.subtract(1, ordering: .relaxed)
-            return number
-        } deliver: {
-            delivered.append($0)
-        }
-        #expect(delivered == Array(0..<200))
-        #expect(most.load(ordering: .relaxed) <= 5)
     }
 }

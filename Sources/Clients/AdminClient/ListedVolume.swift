@@ -226,7 +226,7 @@ extension AdminSession {
     /// The figures in the leader's listing can be several seconds old.
     package func refreshed(_ volumes: [ListedVolume]) async -> [ListedVolume] {
         var refreshed: [ListedVolume] = []
-        await OrderedWork.run(volumes, parallel: AdminSession.parallel) { volume in
+        await Window.inOrder(volumes, width: AdminSession.parallel) { volume in
             var volume = volume
             for index in volume.replicas.indices {
                 // Keep the leader's figures if the server does not respond.

@@ -127,7 +127,7 @@ extension AdminSession {
         let holders = Set(listed.unservedHolders.values)
         let servers = listed.servers.filter { asksAll || holders.contains($0.http) }
         var found: [OmittedVolume] = []
-        await OrderedWork.run(servers, parallel: AdminSession.parallel) { server in
+        await Window.inOrder(servers, width: AdminSession.parallel) { server in
             (try? await OmittedVolume.all(on: server, channels)) ?? []
         } deliver: {
             found += $0.filter { asksAll || listed.unservedHolders[$0.name.id] != nil }

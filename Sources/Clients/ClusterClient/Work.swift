@@ -6,25 +6,6 @@ package enum Work {
     /// The runtime opens descriptors for its first timer, and traps if by then there are none.
     private static let firstTimer = Task.detached { try await Task.sleep(for: .seconds(1)) }
 
-    /// Runs up to `parallel` jobs at a time until `next` has no more, so that a long one delays no other.
-    static func runAll<Failure>(
-        parallel: Int, next: () throws(Failure) -> (@Sendable () async -> Void)?
-    ) async throws(Failure) {
-        let failure = await withTaskGroup(of: Void.self) { group -> Failure? in
-            for started in 0... {
-                if started >= parallel { await group.next() }
-                do throws(Failure) {
-                    guard let job = try next() else { break }
-                    group.addTask(operation: job)
-                } catch {
-                    return error
-                }
-            }
-            return nil
-        }
-        if let failure { throw failure }
-    }
-
     /// Runs `body`, and blocks the command's thread until it finishes.
     package static func run<Value: Sendable>(
         _ body: @escaping @Sendable () async throws(ClientFailure) -> Value

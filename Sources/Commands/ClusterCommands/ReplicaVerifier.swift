@@ -37,7 +37,7 @@ struct ReplicaVerifier {
         for round in 1...Self.roundLimit where !work.isEmpty {
             let servers = Dictionary(grouping: work, by: \.node.http).sorted { $0.key < $1.key }
             var moved: [Replica] = []
-            await OrderedWork.run(servers.map(\.value), parallel: Self.parallel) {
+            await Window.inOrder(servers.map(\.value), width: Self.parallel) {
                 await verifyInTurn($0, round: round)
             } deliver: {
                 findings += $0.findings

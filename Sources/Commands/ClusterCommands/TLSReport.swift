@@ -64,17 +64,11 @@ struct TLSReport: Decodable, Sendable {
         let silent = cluster.masters.filter { $0.state?.name == .unresponsive }
         let asked = addresses.filter { address in !silent.contains { $0.address == address } }
         var reports: [String: TLSReport] = [:]
-        await withTaskGroup(of: (String, TLSReport?).self) { group in
-            for (index, address) in asked.enumerated() {
-                if index >= concurrency, let (done, report) = await group.next() {
-                    reports[done] = report
-                }
-                group.addTask {
-                    let report = await ask(address, client)
-                    return (address, report)
-                }
-            }
-            for await (done, report) in group { reports[done] = report }
+        await Window.run(asked, width: concurrency) { address in
+            let report = await ask(address, client)
+            return (address, report)
+        } deliver: { address, report in
+            reports[address] = report
         }
         var table = TextTable("SERVER", "TLS", "CERTIFICATE", "PLAINTEXT PEERS")
         for address in addresses {

@@ -169,7 +169,7 @@ extension VolumeAdmin {
             try? await JobProgress.showing("verify shards", of: rows.map(\.volume), cluster.client)
             {
                 progress in
-                await OrderedWork.run(rows, parallel: AdminSession.parallelJobs) { row in
+                await Window.inOrder(rows, width: AdminSession.parallelJobs) { row in
                     await verifyShards(of: row, cluster)
                 } deliver: { found in
                     findings += found.filter {

@@ -183,32 +183,20 @@ package struct Executor: Sendable {
             scheduler.slots.clusterLimit(of: .compaction)
         }
         let window = Executor.vacuumsPerSlot * (slots ?? 1)
-        var pending = liveBytes.sorted { $0 < $1 }.map(\.1)[...]
+        let pending = liveBytes.sorted { $0 < $1 }.map(\.1)
         var result = (compacted: 0, busy: [VolumeID]())
-        await withTaskGroup(of: (VolumeID, Bool?).self) { group in
-            var count = 0
-            while true {
-                while count < window, !Task.isCancelled, let id = pending.popFirst() {
-                    count += 1
-                    group.addTask {
-                        do throws(Obstacle) {
-                            let request = JobRequest.vacuum(
-                                threshold: threshold, isAutomatic: isAutomatic)
-                            let job = try await perform(
-                                request, for: id, queueTimeout: queueTimeout)
-                            return (id, job.hasCompacted)
-                        } catch {
-                            return (
-                                id, error.kind == .busy || error.kind == .overloaded ? nil : false
-                            )
-                        }
-                    }
-                }
-                guard let (id, hasCompacted) = await group.next() else { break }
-                count -= 1
-                if hasCompacted == nil { result.busy.append(id) }
-                if hasCompacted == true { result.compacted += 1 }
+        await Window.run(pending, width: window, while: { !Task.isCancelled }) {
+            id -> (VolumeID, Bool?) in
+            do throws(Obstacle) {
+                let request = JobRequest.vacuum(threshold: threshold, isAutomatic: isAutomatic)
+                let job = try await perform(request, for: id, queueTimeout: queueTimeout)
+                return (id, job.hasCompacted)
+            } catch {
+                return (id, error.kind == .busy || error.kind == .overloaded ? nil : false)
             }
+        } deliver: { id, hasCompacted in
+            if hasCompacted == nil { result.busy.append(id) }
+            if hasCompacted == true { result.compacted += 1 }
         }
         return (result.compacted, result.busy.sorted())
     }

@@ -50,26 +50,18 @@ package struct MarkerSurvey: Sendable {
         var markers = known.filter { wanted.contains($0.key) }
         let now = ContinuousClock.now
         let due = (data + names).filter { (markers[$0]?.until ?? now) <= now }
-        await withTaskGroup(of: (VolumeID, Bool?).self) { group in
-            var pending = due[...]
-            func begin() {
-                guard !Task.isCancelled, let id = pending.popFirst() else { return }
-                group.addTask {
-                    let isThere = await hasMarker(id, topology)
-                    guard isThere == false, names.contains(id), known[id]?.isThere != false
-                    else { return (id, isThere) }
-                    try? await Task.sleep(for: Self.creationTime)
-                    let isThereNow = await hasMarker(id, topology)
-                    return (id, isThereNow)
-                }
-            }
-            for _ in 0..<Self.concurrency { begin() }
-            while let (id, isThere) = await group.next() {
-                // A missing descriptor is asked for each time, so that its remedy shows at once.
-                let seconds = isThere == true ? 3600 : names.contains(id) ? 0 : 60
-                if let isThere { markers[id] = (isThere, now + .seconds(seconds)) }
-                begin()
-            }
+        await Window.run(due, width: Self.concurrency, while: { !Task.isCancelled }) {
+            id -> (VolumeID, Bool?) in
+            let isThere = await hasMarker(id, topology)
+            guard isThere == false, names.contains(id), known[id]?.isThere != false
+            else { return (id, isThere) }
+            try? await Task.sleep(for: Self.creationTime)
+            let isThereNow = await hasMarker(id, topology)
+            return (id, isThereNow)
+        } deliver: { id, isThere in
+            // A missing descriptor is asked for each time, so that its remedy shows at once.
+            let seconds = isThere == true ? 3600 : names.contains(id) ? 0 : 60
+            if let isThere { markers[id] = (isThere, now + .seconds(seconds)) }
         }
         core.shared.withLock { [markers] shared in
             guard shared.leader?.term == term else { return }

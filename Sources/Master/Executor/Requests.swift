@@ -80,17 +80,13 @@ extension MasterCore {
                 if error.kind != .notFound { failures.append("\(url): \(error)") }
             }
         }
-        failures += await withTaskGroup(of: PeerError?.self) { group in
-            var errors: [PeerError?] = []
-            for (position, id) in ids.enumerated() {
-                if position >= MasterCore.deletionWindow {
-                    errors.append(await group.next() ?? nil)
-                }
-                group.addTask { await executor.failure(of: .deleteInCollection(name), for: id) }
-            }
-            for await error in group { errors.append(error) }
-            return Set(errors.compactMap { $0?.kind == .notFound ? nil : $0?.description }).sorted()
+        var errors: Set<String> = []
+        await Window.run(ids, width: MasterCore.deletionWindow) { id in
+            await executor.failure(of: .deleteInCollection(name), for: id)
+        } deliver: { error in
+            if let error, error.kind != .notFound { errors.insert(error.description) }
         }
+        failures += errors.sorted()
         guard failures.isEmpty else {
             throw PeerError(
                 .failed,

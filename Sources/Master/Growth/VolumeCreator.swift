@@ -88,22 +88,12 @@ package struct VolumeCreator: Sendable {
             return "\(error)"
         }
         var failure: String?
-        await withTaskGroup(of: (PlannedVolume, String?).self) { group in
-            var waiting = zip(ids, planned).makeIterator()
-            var running = 0
-            while true {
-                while running < Self.parallelism, let (id, volume) = waiting.next() {
-                    group.addTask {
-                        let problem = await self.create(id, volume, plan, executor, within: limit)
-                        return (volume, problem)
-                    }
-                    running += 1
-                }
-                guard let (volume, problem) = await group.next() else { break }
-                running -= 1
-                creations.add(problem == nil ? "success" : "failure")
-                if let problem { failure = problem } else { created(volume) }
-            }
+        await Window.run(zip(ids, planned), width: Self.parallelism) { id, volume in
+            let problem = await self.create(id, volume, plan, executor, within: limit)
+            return (volume, problem)
+        } deliver: { volume, problem in
+            creations.add(problem == nil ? "success" : "failure")
+            if let problem { failure = problem } else { created(volume) }
         }
         return failure
     }

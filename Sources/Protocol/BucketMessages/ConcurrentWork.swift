@@ -1,29 +1,26 @@
+import Model
+
 extension Array where Element: Sendable {
     /// Works on `window` items at a time; after an outage the rest fail too, instead of each waiting for it.
     package func mapConcurrently<Value: Sendable>(
         window: Int, _ work: @escaping @Sendable (Element) async throws -> Value
     ) async -> [Result<Value, any Error>] {
-        await withTaskGroup(of: (Int, Result<Value, any Error>).self) { group in
-            let skipped = BucketError(.unavailable, "the bucket is unavailable: try again")
-            var results = [Result<Value, any Error>](repeating: .failure(skipped), count: count)
-            for (index, item) in enumerated() {
-                // Once the window is full, each new item waits for an earlier one.
-                if index >= window, let (done, result) = await group.next() {
-                    results[done] = result
-                    if result.isTemporaryFailure { break }
-                }
-                group.addTask {
-                    do {
-                        let value = try await work(item)
-                        return (index, .success(value))
-                    } catch {
-                        return (index, .failure(error))
-                    }
-                }
+        let skipped = BucketError(.unavailable, "the bucket is unavailable: try again")
+        var results = [Result<Value, any Error>](repeating: .failure(skipped), count: count)
+        var hasOutage = false
+        await Window.run(indices, width: window, while: { !hasOutage }) {
+            index -> (Int, Result<Value, any Error>) in
+            do {
+                let value = try await work(self[index])
+                return (index, .success(value))
+            } catch {
+                return (index, .failure(error))
             }
-            for await (done, result) in group { results[done] = result }
-            return results
+        } deliver: { index, result in
+            results[index] = result
+            if result.isTemporaryFailure { hasOutage = true }
         }
+        return results
     }
 }
 

@@ -218,18 +218,14 @@ package final class HintReplayer: Sendable {
             return Problem(
                 text: "the master has excluded this replica", isWaiting: true, isExpected: true)
         }
-        return await withTaskGroup(of: Problem?.self) { group in
-            var problem: Problem?
-            for (index, (hint, _)) in hints.enumerated() {
-                if index >= HintReplayer.width, let result = await group.next(), let result {
-                    problem = result
-                    if result.isWaiting { break }
-                }
-                group.addTask { await self.replay(hint, local, locations) }
-            }
-            for await result in group { problem = result ?? problem }
-            return problem
+        var problem: Problem?
+        await Window.run(hints, width: HintReplayer.width, while: { problem?.isWaiting != true }) {
+            hint, _ in
+            await self.replay(hint, local, locations)
+        } deliver: {
+            problem = $0 ?? problem
         }
+        return problem
     }
 
     private func replay(_ hint: Hint, _ volume: Volume, _ locations: [String]) async -> Problem? {

@@ -141,12 +141,7 @@ final class PeerSurvey: Sendable {
         }
         guard !due.isEmpty else { return }
         Task {
-            await withTaskGroup(of: Void.self) { group in
-                for (index, link) in due.enumerated() {
-                    if index >= Self.concurrency { await group.next() }
-                    group.addTask { await self.ask(server: link) }
-                }
-            }
+            await Window.run(due, width: Self.concurrency) { await self.ask(server: $0) }
             state.withLock { $0.servers.isRunning = false }
             roundEnded.notifyAll()
         }

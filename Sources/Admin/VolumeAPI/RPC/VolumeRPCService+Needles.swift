@@ -27,18 +27,11 @@ extension VolumeRPCService {
         }
         let skipsCookie = request.skipCookieCheck
         var results = [VolumeServerPb_DeleteResult](repeating: .init(), count: ids.count)
-        await withTaskGroup(of: (Int, VolumeServerPb_DeleteResult).self) { group in
-            for (index, text) in ids.enumerated() {
-                if index >= VolumeRPCService.deletesAtOnce, let (done, result) = await group.next()
-                {
-                    results[done] = result
-                }
-                group.addTask {
-                    let result = await self.deleteOne(text, skipsCookie: skipsCookie)
-                    return (index, result)
-                }
-            }
-            for await (done, result) in group { results[done] = result }
+        await Window.run(ids.indices, width: VolumeRPCService.deletesAtOnce) { index in
+            let result = await self.deleteOne(ids[index], skipsCookie: skipsCookie)
+            return (index, result)
+        } deliver: { index, result in
+            results[index] = result
         }
         let all = results
         return .with { $0.results = all }

@@ -163,33 +163,22 @@ struct Undelete: Sendable {
     /// Undeletes chunks until the first failure, and returns the ids of those that had been
     /// deleted.
     private func undelete(chunks: [FileID], isDryRun: Bool) async throws(Failure) -> [FileID] {
-        var rest = chunks[...]
         var deleted = [FileID]()
         var failure = Failure?.none
-        await withTaskGroup(of: Result<FileID?, Failure>.self) { group in
-            var running = 0
-            while true {
-                while running < Undelete.width, failure == nil, let chunk = rest.popFirst() {
-                    running += 1
-                    let part = Undelete(
-                        service: service, id: chunk, isDryRun: isDryRun, restoresChunks: false)
-                    group.addTask {
-                        do throws(Failure) {
-                            return .success(try await part.run().status == .exists ? nil : chunk)
-                        } catch {
-                            return .failure(
-                                Failure(
-                                    status: error.status,
-                                    text: "chunk \(chunk) of \(id): \(error.text)"))
-                        }
-                    }
-                }
-                guard let result = await group.next() else { break }
-                running -= 1
-                switch result {
-                case .success(let chunk): if let chunk { deleted.append(chunk) }
-                case .failure(let error): failure = failure ?? error
-                }
+        await Window.run(chunks, width: Undelete.width, while: { failure == nil }) {
+            chunk -> Result<FileID?, Failure> in
+            let part = Undelete(
+                service: service, id: chunk, isDryRun: isDryRun, restoresChunks: false)
+            do throws(Failure) {
+                return .success(try await part.run().status == .exists ? nil : chunk)
+            } catch {
+                return .failure(
+                    Failure(status: error.status, text: "chunk \(chunk) of \(id): \(error.text)"))
+            }
+        } deliver: { result in
+            switch result {
+            case .success(let chunk): if let chunk { deleted.append(chunk) }
+            case .failure(let error): failure = failure ?? error
             }
         }
         if let failure { throw failure }

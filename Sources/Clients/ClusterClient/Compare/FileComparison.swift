@@ -47,7 +47,7 @@ package struct FileComparison {
         let progress = progress
         let failure = try Work.run { () async throws(ClientFailure) -> String? in
             var failure: String?
-            await OrderedWork.run(pairs, parallel: ReplicaAudit.parallel) { pair in
+            await Window.inOrder(pairs, width: ReplicaAudit.parallel) { pair in
                 async let one = left.stat(pair.key, in: volume, listed: pair.left?.live, progress)
                 async let other = right.stat(
                     pair.key, in: volume, listed: pair.right?.live, progress)

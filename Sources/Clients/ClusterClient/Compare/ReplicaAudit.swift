@@ -59,7 +59,7 @@ package struct ReplicaAudit {
         channels: PeerChannels
     ) async {
         self.volume = volume
-        await OrderedWork.run(replicas, parallel: ReplicaAudit.parallel) {
+        await Window.inOrder(replicas, width: ReplicaAudit.parallel) {
             await ReplicaAudit.read($0, of: volume, scrubs: scrubbed.contains($0.address), channels)
         } deliver: {
             readings[$0.replica.address] = $0
@@ -192,7 +192,7 @@ package struct ReplicaAudit {
         let other = try reading(other)
         let volume = volume
         var results: [Result<String?, ClientFailure>] = []
-        await OrderedWork.run(pairs, parallel: ReplicaAudit.parallel) { pair in
+        await Window.inOrder(pairs, width: ReplicaAudit.parallel) { pair in
             for _ in 1..<(own.replica.isStale ? 1 : ReplicaAudit.attempts) {
                 if case .success(nil) = await ReplicaAudit.loss(pair, of: volume, own, other) {
                     return .success(nil)

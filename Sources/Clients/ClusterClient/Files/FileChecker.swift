@@ -82,33 +82,21 @@ package final class FileChecker: Sendable {
         } catch {
             return error
         }
-        var rest = chunks.makeIterator()
-        let worst = FaultBox()
-        await Work.runAll(parallel: Self.parallelChunks) {
-            guard worst.fault?.provesLoss != true, let chunk = rest.next() else { return nil }
-            guard !patience.isStopped else {
-                worst.note(.interrupted)
-                return nil
-            }
-            return {
-                guard await !isKnownStored(chunk.id, chunk.size) else { return }
-                if let fault = await self.fault(of: chunk, in: fid) { worst.note(fault) }
-            }
-        }
-        return worst.fault
-    }
-
-    /// Keeps the first fault, unless a later one proves a loss.
-    private final class FaultBox: Sendable {
-        private let kept = Mutex<ClusterError?>(nil)
-
-        var fault: ClusterError? { kept.withLock { $0 } }
-
-        func note(_ fault: ClusterError) {
-            kept.withLock { kept in
-                if kept == nil || (fault.provesLoss && kept?.provesLoss == false) { kept = fault }
+        var worst: ClusterError?
+        var checked = 0
+        func mayGoOn() -> Bool { worst?.provesLoss != true && !patience.isStopped }
+        await Window.run(chunks, width: Self.parallelChunks, while: mayGoOn) {
+            chunk -> ClusterError? in
+            guard await !isKnownStored(chunk.id, chunk.size) else { return nil }
+            return await self.fault(of: chunk, in: fid)
+        } deliver: { fault in
+            checked += 1
+            // The first fault counts, unless a later one proves a loss.
+            if worst == nil || (fault?.provesLoss == true && worst?.provesLoss == false) {
+                worst = fault
             }
         }
+        return worst ?? (checked < chunks.count ? .interrupted : nil)
     }
 
     private func fault(of chunk: Chunk, in fid: String) async -> ClusterError? {

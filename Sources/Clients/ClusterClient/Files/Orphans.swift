@@ -1,4 +1,5 @@
 import Locks
+import Model
 
 /// Deletes data that an upload may have stored, but that no result names.
 ///
@@ -47,7 +48,7 @@ final class Orphans: Sendable {
     /// Deletes files, and returns those that may still exist.
     func delete(_ fids: [String]) async -> [(fid: String, error: ClusterError)] {
         var left: [(fid: String, error: ClusterError)] = []
-        await OrderedWork.run(fids, parallel: 8) { fid -> (String, ClusterError)? in
+        await Window.inOrder(fids, width: 8) { fid -> (String, ClusterError)? in
             do throws(ClusterError) {
                 try await self.delete(one: fid)
                 return nil

@@ -58,19 +58,29 @@ package final class TreeDownload: Sendable {
     package func run(parallel: Int) async throws(ClusterError) -> TreeTotals {
         progress?.addToTotal(index.bytes)
         var cursor = try list.makeCursor()
-        try await Work.runAll(parallel: parallel) { () throws(ClusterError) in
-            while totals.withLock({ $0.obstacle == nil }), let (entry, line) = try cursor.next() {
-                guard let id = entry.id, index.isCurrent(entry, line: line) else { continue }
-                return {
-                    do throws(ClusterError) {
-                        try await self.restore(id, entry)
-                    } catch {
-                        self.fail(entry, line: line, error)
+        // An error in the list lets the downloads that are under way finish.
+        var failure: ClusterError?
+        let files = AnyIterator { [self] () -> (FileID, ListEntry, Int)? in
+            do throws(ClusterError) {
+                while totals.withLock({ $0.obstacle == nil }), let (entry, line) = try cursor.next()
+                {
+                    if let id = entry.id, index.isCurrent(entry, line: line) {
+                        return (id, entry, line)
                     }
                 }
+            } catch {
+                failure = error
             }
             return nil
         }
+        await Window.run(files, width: parallel) { id, entry, line in
+            do throws(ClusterError) {
+                try await self.restore(id, entry)
+            } catch {
+                self.fail(entry, line: line, error)
+            }
+        }
+        if let failure { throw failure }
         if let root, !isDryRun {
             try finishDirectories()
             guard Descriptor.syncFileSystem(of: root.descriptor) else {

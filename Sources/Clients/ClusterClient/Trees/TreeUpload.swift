@@ -56,13 +56,8 @@ package final class TreeUpload: Sendable {
     private var patience: Patience { uploader.cluster.patience }
 
     package func run(parallel: Int) async throws(ClusterError) -> TreeTotals {
-        var rest = tree
-        await Work.runAll(parallel: parallel) {
-            guard !patience.isStopped, totals.withLock({ $0.obstacle == nil }),
-                let entry = rest.next()
-            else { return nil }
-            return { await self.take(entry) }
-        }
+        func mayGoOn() -> Bool { !patience.isStopped && totals.withLock { $0.obstacle == nil } }
+        await Window.run(tree, width: parallel, while: mayGoOn) { await self.take($0) }
         if !isDryRun { try list?.sync() }
         return totals.withLock { $0 }
     }

@@ -90,7 +90,7 @@ struct FileRestorer: Sendable {
             !isDeleted && (try? volume.image.keys(from: key, limit: 1))?.keys != [key]
         }
         var ids: [FileID] = []
-        await OrderedWork.run(later.sorted(), parallel: FileRestorer.parallel) { key in
+        await Window.inOrder(later.sorted(), width: FileRestorer.parallel) { key in
             let isLost = await isUnreadable(key)
             return (key, isLost)
         } deliver: { (key: NeedleKey, isLost: Bool) in
@@ -138,7 +138,7 @@ struct FileRestorer: Sendable {
 
     private func process(_ keys: [NeedleKey], _ note: (FileID, Outcome) -> Void) async throws {
         var failure: String?
-        await OrderedWork.run(keys, parallel: FileRestorer.parallel) { key in
+        await Window.inOrder(keys, width: FileRestorer.parallel) { key in
             await restore(key)
         } deliver: { id, outcome in
             if case .failed(let text) = outcome { return failure = failure ?? "\(id): \(text)" }

@@ -176,7 +176,7 @@ package struct BucketRuleChange: Sendable {
         _ ids: [VolumeID], as wanted: ReplicaPlacement, _ cluster: AdminSession
     ) async -> Int {
         var failed = 0
-        await OrderedWork.run(ids, parallel: AdminSession.parallelJobs) {
+        await Window.inOrder(ids, width: AdminSession.parallelJobs) {
             id -> (line: String, isDone: Bool) in
             do throws(CommandFailure) {
                 let text = try await VolumeAdmin.Replication.submit(

@@ -29,7 +29,7 @@ struct ChunkMap: Sendable {
         let search = ManifestSearch(cluster: cluster, access: access)
         let checker = FileChecker(cluster.client)
         var all = ChunkMap(gap: inventory.gap)
-        await OrderedWork.run(inventory.all, parallel: ManifestSearch.parallel) { volume in
+        await Window.inOrder(inventory.all, width: ManifestSearch.parallel) { volume in
             let (fids, gap) = await search.manifests(in: volume)
             var map = ChunkMap(gap: gap?.description)
             for fid in fids { await map.add(fid, for: ids, checker) }

@@ -36,7 +36,7 @@ struct ChunkVerifier: Sendable {
         let bar = ProgressBar(
             "verify chunks", total: UInt64(volumes.count), unit: .items("volumes"))
         defer { bar.finish() }
-        await OrderedWork.run(volumes, parallel: ManifestSearch.parallel) { volume in
+        await Window.inOrder(volumes, width: ManifestSearch.parallel) { volume in
             await findSuspects(in: volume)
         } deliver: { found in
             suspects += found.suspects
@@ -45,7 +45,7 @@ struct ChunkVerifier: Sendable {
         }
         if !suspects.isEmpty { try? await Task.sleep(for: Self.settleTime) }
         var findings: [VolumeAdmin.Verify.Finding] = []
-        await OrderedWork.run(suspects, parallel: ManifestSearch.parallel) { suspect in
+        await Window.inOrder(suspects, width: ManifestSearch.parallel) { suspect in
             let fault = await self.fault(of: suspect.fid)
             return (suspect, fault)
         } deliver: { (suspect: Suspect, fault: ClusterError?) in

@@ -90,7 +90,7 @@ struct DeleteCommand: Previewable {
         ) {
             client async throws(CommandFailure) in
             var outcomes: [Outcome] = []
-            await OrderedWork.run(fids, parallel: DeleteCommand.parallelFiles) { fid in
+            await Window.inOrder(fids, width: DeleteCommand.parallelFiles) { fid in
                 await DeleteCommand.delete(fid, client)
             } deliver: {
                 outcomes.append($0)

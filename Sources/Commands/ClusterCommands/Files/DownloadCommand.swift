@@ -1,6 +1,7 @@
 import ClusterClient
 import CommandSupport
 import Flags
+import Model
 import Platform
 import ReplicaControl
 
@@ -151,7 +152,7 @@ struct DownloadCommand: Previewable {
             let downloader = Downloader(
                 cluster: client, directory: dir, progress: countsBytes ? bar : nil)
             var outcomes: [Outcome] = []
-            await OrderedWork.run(fids, parallel: transfer.parallel) { fid -> Outcome in
+            await Window.inOrder(fids, width: transfer.parallel) { fid -> Outcome in
                 let result = await downloader.fetch(fid)
                 return Outcome(fid: fid, result: result)
             } deliver: { outcome in

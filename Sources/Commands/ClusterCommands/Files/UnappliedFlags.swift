@@ -31,7 +31,7 @@ struct UnappliedFlags: Sendable {
     /// Returns the notices about the unchanged files; `counts` has their number in each volume.
     func notices(for counts: [VolumeID: Int]) async -> [String] {
         var files: [String: Int] = [:]
-        await OrderedWork.run(counts.keys, parallel: Self.parallel) { id in
+        await Window.inOrder(counts.keys, width: Self.parallel) { id in
             let found = await differences(of: id)
             return (id, found)
         } deliver: { (id: VolumeID, differences: [String]) in

@@ -47,7 +47,7 @@ struct UndeleteCommand: Runnable {
         ) {
             client async throws(CommandFailure) in
             var results: [Result<Reply, ClusterError>] = []
-            await OrderedWork.run(fids, parallel: DeleteCommand.parallelFiles) { fid in
+            await Window.inOrder(fids, width: DeleteCommand.parallelFiles) { fid in
                 await UndeleteCommand.undelete(fid, isDryRun: isDryRun, client)
             } deliver: {
                 results.append($0)
