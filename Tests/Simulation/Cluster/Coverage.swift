@@ -6,7 +6,7 @@ struct Coverage: Sendable, CustomStringConvertible {
     /// The seeds that needed each excuse.
     private(set) var excusedSeeds: [Excuse: Set<UInt64>] = [:]
     /// How often each excuse was applied to a key.
-    private var excusedKeys: [Excuse: Int] = [:]
+    private(set) var excusedKeys: [Excuse: Int] = [:]
 
     mutating func note(_ excuse: Excuse, in seed: UInt64) {
         excusedSeeds[excuse, default: []].insert(seed)

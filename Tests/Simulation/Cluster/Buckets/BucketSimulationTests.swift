@@ -32,17 +32,10 @@ private let content = Array("part".utf8)
         #expect(ClusterSimulationTests.run(seed..<seed + 1, .buckets).failures.map(\.seed) == [])
     }
 
-    /// In these seeds, every member is put back to a time before an object that was deleted later.
+    /// These seeds have found the case that ``BucketExcuseTests`` plays as a script.
     @Test(arguments: [UInt64(1_500_553), 1_700_413])
     func aRewindNeedNotKnowWhatEveryMemberHasLost(_ seed: UInt64) {
         #expect(ClusterSimulationTests.run(seed..<seed + 1, .buckets).failures.map(\.seed) == [])
-    }
-
-    /// In this seed, a clock that is 9 s behind dates a delete before the put that a late replica has.
-    @Test func aLateReplicaCanWinByAWrongClock() {
-        let outcome = ClusterSimulationTests.run(918..<919, .buckets)
-        #expect(outcome.failures.map(\.seed) == [])
-        #expect(outcome.coverage.counts["names that need an exception"] == 1)
     }
 
     // MARK: Repair
