@@ -2422,7 +2422,7 @@ components:
       properties:
         address: {type: string}
         state: {type: string, enum: [up, awaited, unresponsive, stopped], description: A new leader awaits a gateway for 20 s.}
-        version: {type: string, description: Absent for release 0.6.}
+        version: {type: string, description: Absent if no report has had one.}
         tlsMode: {type: string, description: The `tls.mode` of its connections to the servers; absent without TLS.}
         certificateExpires: {type: integer, format: int64, description: "When the first of its certificates expires, in Unix seconds."}
         lastSeen: {type: integer, format: int64, description: "When a gateway that is gone has last reported, in Unix seconds."}
