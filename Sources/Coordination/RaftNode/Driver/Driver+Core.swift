@@ -168,6 +168,8 @@ extension Driver {
         return member
     }
 
+    func contact(_ id: NodeID) -> Contact? { member(id).map { ($0, route(to: id)) } }
+
     /// Fails the proposals that are already in the log, whose outcome is now unknown.
     ///
     /// The proposals of `term` stay, because the node may lead again by now.

@@ -171,9 +171,7 @@ extension Driver {
         isClosed = true
         leaving?.done()
         leaving = nil
-        successor = status?.leader.flatMap { leader in
-            leader == node ? nil : member(leader).map { (member: $0, route: route(to: leader)) }
-        }
+        successor = status?.leader.flatMap { $0 == node ? nil : contact($0) }
         stop("it was shut down")
         ticker?.cancel()
         ticker = nil

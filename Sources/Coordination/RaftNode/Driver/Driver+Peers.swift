@@ -115,6 +115,11 @@ extension Driver {
             let identity = bootstrap?.identity, hello.identity == identity,
             message.from == hello.node, message.to == node
         else { return }
+        if case .heartbeat = message.body {
+            // The reply to the first copy has gone out on every connection.
+            guard message != lastHeartbeat else { return }
+            lastHeartbeat = message
+        }
         do throws(RaftCodingError) {
             try core?.receive(message, now: time)
         } catch {

@@ -42,8 +42,8 @@ extension Driver {
             return current
         }
         current.role = status.role
-        current.leader = status.leader.flatMap(member)
-        current.leaderRoute = status.leader.flatMap(route)
+        current.leader = leaderContact?.member
+        current.leaderRoute = leaderContact?.route
         current.successor = status.successor.flatMap(member)
         current.progress = status.progress
         current.isCurrent = status.isCurrent

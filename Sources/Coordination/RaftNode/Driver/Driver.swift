@@ -45,6 +45,9 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
         var done: @Sendable (Term, Result<State.Output, NodeError>) -> Void
     }
 
+    /// A member, and the address at which this node reaches it.
+    typealias Contact = (member: Member, route: String?)
+
     /// The state shared with other threads.
     struct Shared {
         var leadership: Leadership
@@ -131,10 +134,15 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
     /// The reason why this node stopped serving.
     var stopped: String?
     var isClosed = false
+    /// The leader, and the address at which this node reaches it.
+    var leaderContact: Contact?
     /// The leader at the time this node shut down; this master keeps forwarding requests to it.
-    var successor: (member: Member, route: String?)?
+    var successor: Contact?
+    /// The latest heartbeat, by which its copy on the leader's other connection is recognized.
+    var lastHeartbeat: Message?
     var lastTick: Milliseconds = 0
     var lastSlowTick: Milliseconds = 0
+    var lastBootstrapTick: Milliseconds = 0
     var ticker: LoopTimer?
     /// The leader's node id and boot id, if known.
     var leaderBoot: (node: NodeID, boot: UInt64)?
@@ -224,8 +232,12 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
     /// Handles all queued events, then carries out the resulting work.
     private func turn() {
         let time = now
-        for event in inbox.take() { handle(event, time) }
-        settle(time)
+        var isRoutine = true
+        for event in inbox.take() {
+            if case .received(_, .message) = event {} else { isRoutine = false }
+            handle(event, time)
+        }
+        settle(time, isRoutine: isRoutine)
     }
 
     private func handle(_ event: Event, _ time: Milliseconds) {
@@ -258,9 +270,9 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
             core?.pause(now: time)
             post(.call { $0.tick() })
         } else {
-            let slowTick = lastSlowTick
+            let before = lastBootstrapTick
             tick()
-            settle(time, isMinorTick: lastSlowTick == slowTick)
+            settle(time, isRoutine: lastBootstrapTick == before)
         }
     }
 
@@ -276,32 +288,37 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
         guard time - lastSlowTick >= 50 else { return }
         lastSlowTick = time
         unreached = []
-        bootstrap?.tick(now: time)
         joinCoordinator.tick(now: time)
         if let status {
             updateJoinCoordinator(status, time)
             if time - told >= 1000 { propagatedStatus = nil }
         }
+        // A member that knows its leader and waits for nothing has only slow timers, and checking
+        // them costs more than all its heartbeats.
+        let isSettled = status?.leader != nil && bootstrap?.waiting.isEmpty == true
+        guard !isSettled || time - lastBootstrapTick >= 250 else { return }
+        lastBootstrapTick = time
+        bootstrap?.tick(now: time)
     }
 
     /// Carries out pending work within the turn's limits, publishes the status and flushes the
     /// connections.
     ///
-    /// A minor tick is one that only advanced the core's clock. Most of them change nothing, and
-    /// then there is nothing to publish.
-    func settle(_ time: Milliseconds, isMinorTick: Bool = false) {
+    /// A routine turn has given `Bootstrap` no input, so the addresses and handshakes are still
+    /// current. Such a turn has only passed messages or the time to the core.
+    func settle(_ time: Milliseconds, isRoutine: Bool = false) {
         guard !settling else { return }
         settling = true
         defer { settling = false }
         let before = status
-        var isIdle = isMinorTick
+        var isRoutine = isRoutine
         for round in 1... {
             let acted = runBootstrap(time)
             let stepped = runCore(time)
             let informed = propagateStatus(time)
             let changed = runJoinCoordinator(time)
             guard acted || stepped || informed || changed else { break }
-            isIdle = false
+            if acted || informed || changed { isRoutine = false }
             guard round < Self.roundsPerTurn, now - time < Self.turnLimit else {
                 post(.call { _ in })
                 break
@@ -309,10 +326,9 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
         }
         continueShutdownTransfer(time)
         let isSteady = stopped == nil && handOverUntil == 0 && responses.isEmpty && !isStateNew
-        if !isIdle || !isSteady || status == nil || status != before {
-            publish(time)
-            connect()
-        }
+        if !isRoutine { leaderContact = status?.leader.flatMap(contact) }
+        if !isRoutine || !isSteady || status != before { publish(time) }
+        if !isRoutine { connect() }
         continueTransfers(time)
         transport.flush()
     }
