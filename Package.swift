@@ -208,7 +208,7 @@ let package = Package(
         library(
             "Coordination/Replication",
             ["Bytes", "Locks", "Log", "Model", "Needles", "Platform", "ReplicaControl"]),
-        library("Coordination/Allocation", ["Model", "ReplicaControl"]),
+        library("Coordination/Allocation", ["Model", "ReplicaControl", "WireMessages"]),
         library(
             "Coordination/RaftNode",
             ["Bytes", "Locks", "Log", "Model", "Platform", "Raft", "RaftLog", "Sockets"]),

@@ -55,7 +55,7 @@ extension Contents {
         for (number, bytes) in snapshot.sortedPages where number >= first {
             guard written < Self.stagingBytes else { return number }
             if try putPage(bytes, number, used: used[number], txn).isWritten {
-                if written == 0 { try putVersion(Schema.pagedVersion, txn) }
+                if written == 0 { try putVersion(Schema.version, txn) }
                 written += 1 + bytes.count
             }
         }
@@ -76,7 +76,7 @@ extension Contents {
         }
         let kept = Set(references.map(\.key))
         for key in stored where !kept.contains(key) { try txn.delete(key, in: tables.state) }
-        try putVersion(references.isEmpty ? Schema.version : Schema.pagedVersion, txn)
+        try putVersion(Schema.version, txn)
         return references
     }
 

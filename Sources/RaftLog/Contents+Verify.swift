@@ -11,7 +11,7 @@ extension Contents {
             }
             if records == 0 { return nil }
             let version = try version(txn, &refuse)
-            guard version <= Schema.pagedVersion, version >= Schema.singleMasterVersion else {
+            guard version <= Schema.version, version >= Schema.singleMasterVersion else {
                 throw refuse(.unknownVersion(path: path, record: "the log", version: version))
             }
             return version

@@ -72,7 +72,7 @@ public final class RaftLog: Sendable {
         if version == nil, let identity {
             throw Self.lost(identity, "\(environment.path) contains no Raft node")
         }
-        if let version, version < Schema.version {
+        if let version, version == Schema.singleMasterVersion {
             guard !opening.isReadOnly else {
                 throw .olderVersion(path: environment.path, version: version)
             }

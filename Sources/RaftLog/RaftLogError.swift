@@ -84,7 +84,7 @@ public enum RaftLogError: Error, Sendable, Equatable, CustomStringConvertible {
                 + "release"
         case .unknownVersion(let path, let record, let version):
             "\(path): \(record) has version \(version), this release supports up to "
-                + "\(Schema.pagedVersion); use a newer release"
+                + "\(Schema.version); use a newer release"
         case .refused(let path, let reason):
             "\(path): \(reason); nothing was written"
         case .tooLarge(let path, let what, let size, let limit):

@@ -26,10 +26,9 @@ import Platform
 /// - `first_index`: index 8, then term 8 and crc 4 of the preceding entry.
 /// - `advertise`: version 8, date 8, source 1, address.
 enum Schema {
-    static let version: UInt32 = 2
-    /// The schema version while the snapshot is stored in pages; release 0.1 cannot open it.
-    static let pagedVersion: UInt32 = 3
-    /// The version of the earlier single-master format; see ``Contents/upgrade()``.
+    /// Version 2 is the same without pages, so it is read as it is.
+    static let version: UInt32 = 3
+    /// The version without membership and snapshots; see ``Contents/upgrade()``.
     static let singleMasterVersion: UInt32 = 1
     static let entryVersion: UInt8 = 1
     static let snapshotVersion: UInt8 = 1

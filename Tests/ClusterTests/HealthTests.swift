@@ -10,6 +10,7 @@ import Testing
 private struct FixedMap: ClusterMap {
     var catalog = Catalog()
     var legacyMembership = LegacyMembership()
+    var drains: [DirectoryID] = []
     let acceptedVolumeID: VolumeID = 100
     let volumeSizeLimit: UInt64 = 1 << 20
     var connectedServers: [ConnectedServer] = [0, 1, 2].map { FixedMap.server($0) }
@@ -84,14 +85,13 @@ private struct FixedMap: ClusterMap {
     var lacksRoomForUploads: Bool { false }
     func mayAddSlots(on server: ServerKey, diskType: String) -> Bool { false }
     func isKnownHealthy(_ id: VolumeID) -> Bool { false }
-    var formatBlockers: [StateFormat: String] { [:] }
     var volumeIDs: [VolumeID] { Set(catalog.volumeIDs + open.map(\.info.id)).sorted() }
     func shardVolumes(on server: ServerKey) -> [VolumeID] { [] }
     func absence(of id: VolumeID, on server: ServerKey) -> Absence? { absences[server] }
 
     var health: Health { Health(self, scheduler, conditions) }
     var issues: Set<VolumeIssue.Kind> { Set(health.findings.keys) }
-    var drains: [DrainHealth] { DrainHealth.all(self, scheduler, conditions) }
+    var drainStates: [DrainHealth] { DrainHealth.all(self, scheduler, conditions) }
 
     mutating func edit(_ body: (inout VolumeRow) -> Void) throws {
         var row = try #require(catalog[1])
@@ -114,8 +114,7 @@ private struct FixedMap: ClusterMap {
     }
 
     mutating func drain(_ name: String) {
-        legacyMembership.set(
-            DrainKey.server(id: name, directories: [name]), of: LegacyMembership.drained)
+        drains = DrainKey.server(id: name, directories: [name]).sorted()
     }
 }
 
@@ -236,11 +235,11 @@ private struct FixedMap: ClusterMap {
         for role in [CatalogReplica.Role.member, .joining, .excluded, .redundant, nil, .retired] {
             var map = try FixedMap()
             map.drain("c")
-            #expect(map.drains.map(\.isSafeToRemove) == [true])
+            #expect(map.drainStates.map(\.isSafeToRemove) == [true])
             try map.add(role)
-            #expect(map.drains.map(\.isSafeToRemove) == [role == .retired])
+            #expect(map.drainStates.map(\.isSafeToRemove) == [role == .retired])
             map.disconnect(0)
-            #expect(map.drains.map(\.isSafeToRemove) == [false])
+            #expect(map.drainStates.map(\.isSafeToRemove) == [false])
         }
     }
 
@@ -249,8 +248,9 @@ private struct FixedMap: ClusterMap {
         map.drain("a")
         map.open.removeFirst()
         map.absences[0] = .unmounted
-        #expect(map.drains.first?.stuck == [1: "it is unmounted"])
+        #expect(map.drainStates.first?.stuck == [1: "it is unmounted"])
         map.disconnect(0)
-        #expect(map.drains.map(\.url) == ["a:1"] && map.drains.first?.isSafeToRemove == false)
+        #expect(
+            map.drainStates.map(\.url) == ["a:1"] && map.drainStates.first?.isSafeToRemove == false)
     }
 }

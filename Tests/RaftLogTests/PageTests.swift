@@ -23,16 +23,19 @@ import Testing
         }
     }
 
-    @Test func `the schema is the first release's unless there are pages`() throws {
+    @Test func `the first page raises schema 2, and a snapshot without pages deletes them`() throws
+    {
         let directory = try MasterDirectory()
         try directory.withLog { log throws in
             try log.grow(to: 9)
+            try log.contents.transact { (txn, _) throws(LMDBError) in
+                try log.contents.putVersion(2, txn)
+            }
             try log.saveSnapshot(log.snapshot(at: 2), compactTo: 0)
             #expect(try log.contents.storedVersion() == 2)
             try log.saveSnapshot(log.paged(at: 3, [7: [1]]), compactTo: 0)
             #expect(try log.contents.storedVersion() == 3)
             try log.saveSnapshot(log.snapshot(at: 4), compactTo: 0)
-            #expect(try log.contents.storedVersion() == 2)
             #expect(try log.storedKeys() == [])
         }
     }

@@ -95,6 +95,29 @@ import Testing
         }
     }
 
+    @Test func aMasterThatIsTooOldIsIgnored() async throws {
+        try await withCluster(ports: 1) { cluster in
+            let master = try await TestMaster.start(
+                cluster.directory(0), port: cluster.ports[0], peers: .none)
+            cluster.masters = [master]
+            try await within(.seconds(30), "serving") { cluster.leader != nil }
+            for (level, term): (UInt8, Term) in [(0, 2000), (1, 1000)] {
+                let boot = MarkedBootID.make(FormatSupport(level: level), random: 1)
+                var hello = Hello(node: 77, boot: boot, phase: .member, advertise: "127.0.0.1:1")
+                hello.identity = master.node.leadership.identity
+                let heartbeat = Message(
+                    from: 77, to: master.id, term: term, body: .heartbeat(commit: 0, sequence: 1))
+                var bytes = ByteBuffer(bytes: RaftPreface.magic)
+                Frame(kind: .hello, payload: hello.encoded).write(to: &bytes)
+                Frame(kind: .message, payload: heartbeat.encoded).write(to: &bytes)
+                try RawConnection.send(Array(bytes.readableBytesView), to: cluster.ports[0])
+            }
+            try await within(.seconds(30), "a new term") { master.node.leadership.term >= 1000 }
+            try await cluster.add(1)
+            #expect(master.node.leadership.term < 2000)
+        }
+    }
+
     @Test func garbageOnThePortHarmsNobody() async throws {
         try await withCluster(ports: 1) { cluster in
             cluster.masters = [

@@ -49,7 +49,7 @@ import Testing
         try await withCluster { cluster in
             func expect(_ blockers: [String]) async throws {
                 try await within(.seconds(30), "\(blockers)") {
-                    cluster.leader.map { $0.node.leadership.upgradeBlockers[1] ?? [] } == blockers
+                    cluster.leader.map { $0.node.leadership.upgradeBlockers } == blockers
                 }
             }
             for index in 0..<3 {

@@ -17,6 +17,7 @@ struct Tally: ReplicatedState, Equatable {
     static let pageFlag: UInt64 = 1 << 63
     static let pageBytes = 512 << 10
     static let newestFormatLevel: UInt8 = 1
+    static let oldestFormatLevel: UInt8 = 1
 
     var pages: [UInt64: [UInt8]] = [:]
     var formatLevel: UInt8 { pages.isEmpty ? 0 : 1 }

@@ -51,8 +51,7 @@ struct JoinCoordinatorTests {
     }
 
     @Test func aReleaseThatCannotReadTheStateIsRefused() {
-        let boot = FormatSupport(level: 1, holdsUpgrade: true).boot(random: .max)
-        #expect(FormatSupport(boot: boot) == FormatSupport(level: 1, holdsUpgrade: true))
+        let boot = MarkedBootID.make(FormatSupport(level: 1, holdsUpgrade: true), random: .max)
         for (boot, isRefused) in [(boot, false), (UInt64.max, true)] {
             var office = Office()
             office.joinCoordinator.formatLevel = 1
@@ -64,6 +63,20 @@ struct JoinCoordinatorTests {
             #expect(office.changes.isEmpty == isRefused)
             #expect("\(office.adminResponses)".contains("runs an earlier release") == isRefused)
         }
+    }
+
+    @Test func aHandshakeHasTheFormatsInAFieldOrInItsBootID() throws {
+        let later = FormatSupport(level: 200, holdsUpgrade: true)
+        var hello = Sample.hello(4, .joining)
+        hello.boot = MarkedBootID.make(later, random: 5)
+        #expect(hello.boot == 0xD357_464F_0000_0005)
+        let withoutField = hello.encoded
+        #expect(
+            try Hello(decoding: withoutField).formats
+                == FormatSupport(level: 7, holdsUpgrade: true))
+        hello.support = later
+        #expect(hello.encoded == withoutField + [200, 1])
+        #expect(try Hello(decoding: hello.encoded + [9, 9]) == hello && hello.formats == later)
     }
 
     @Test func followersRedirect() {

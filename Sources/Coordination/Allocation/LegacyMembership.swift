@@ -11,11 +11,6 @@ package struct LegacyMembership: Sendable, Hashable {
     /// The maximum number of volumes in ``expected``, and of directories per volume there.
     package static let expectedLimit = 256
 
-    /// The reserved volume id under which the active drains are stored.
-    ///
-    /// Storing drains as a volume's entry lets masters of earlier releases preserve them.
-    package static let drained: VolumeID = .max
-
     /// The directories with a valid replica of each volume, as sorted, non-empty lists.
     package private(set) var members: [VolumeID: [DirectoryID]] = [:]
     /// The directories that each volume is being copied to.

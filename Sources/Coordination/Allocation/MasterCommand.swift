@@ -31,20 +31,25 @@ package enum MasterCommand: Sendable, Hashable {
     /// Restricts a volume's valid replicas to these directories; an empty list lifts the
     /// restriction.
     case setLegacyMembers(VolumeID, [DirectoryID])
-    /// Clears all of ``LegacyMembership``.
-    case clearLegacyMembers
+    /// Clears the drains, the notes and ``LegacyMembership``, which a recovered log may have in an
+    /// outdated state.
+    case clearUnverifiable
     /// Records that a replica is being copied to these directories and is not valid yet.
     case expectCopy(VolumeID, [DirectoryID])
     /// Enables the catalog, or gives it a new authority after the masters were recovered.
     ///
-    /// A master of release 0.1 cannot apply this command, and exits. See
-    /// ``Catalog/enable(authority:)``.
+    /// See ``Catalog/enable(authority:)``.
     case enableCatalog(authority: UInt64)
     /// Applies changes to the catalog; each change succeeds or fails on its own.
     ///
-    /// Use ``CatalogChange/batches(_:)`` to limit the command's size. A master that does not know
-    /// the ``CatalogChange/format`` of every change cannot apply this command.
+    /// Use ``CatalogChange/batches(_:)`` to limit the command's size.
     case changeCatalog([CatalogChange])
+    /// Replaces the marks of the servers and directories that are being drained.
+    case setDrains([DirectoryID])
+    /// Replaces a note, or removes it if the bytes are empty.
+    case setNote(MasterNote, [UInt8])
+    /// Has all later commands and snapshots written in this format, which every master must support.
+    case raiseFormat(StateFormat)
 }
 
 /// The result of applying a ``MasterCommand``.
@@ -59,8 +64,8 @@ package enum MasterResult: Sendable, Hashable {
     case keys(Range<NeedleKey>)
     /// The lowest key that has not been reserved.
     case keyCeiling(NeedleKey)
-    /// The change to ``LegacyMembership`` was applied.
-    case legacyMembersSet
+    /// The command was applied, and has no result of its own.
+    case applied
     /// The catalog is now replicated by Raft.
     case catalogEnabled
     /// The outcome of each change, in order.

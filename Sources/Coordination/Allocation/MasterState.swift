@@ -45,20 +45,25 @@ package struct MasterState: Sendable, Hashable {
     }
     /// The last allocations, oldest first.
     package private(set) var allocations: [Allocation] = []
-    /// The active drains, and the volumes' members in the format that was used before the catalog.
+    /// The marks of the servers and directories that are being drained, sorted.
+    package private(set) var drains: [DirectoryID] = []
+    private var notes: [MasterNote: [UInt8]] = [:]
+    /// The members of volumes that have no row in the catalog yet.
     package private(set) var legacyMembership = LegacyMembership()
     /// Every volume with its replicas; empty until ``MasterCommand/enableCatalog(authority:)``.
     package private(set) var catalog = Catalog()
-    /// The newest format that any command has needed.
-    package internal(set) var format = StateFormat.basic
+    /// The format in which commands and snapshots are written.
+    package private(set) var format = StateFormat.oldest
 
     package init() {}
+
+    /// The bytes of a note, which are empty if there is none.
+    package subscript(note: MasterNote) -> [UInt8] { notes[note] ?? [] }
 
     /// Creates a state from decoded fields, or returns `nil` if they are inconsistent.
     package init?(
         predecessor: String?, maxVolumeID: VolumeID, keyCeiling: NeedleKey,
-        allocations: [Allocation], legacyMembership: LegacyMembership = LegacyMembership(),
-        catalog: Catalog = Catalog()
+        allocations: [Allocation], catalog: Catalog = Catalog()
     ) {
         guard maxVolumeID < .max, keyCeiling > 0,
             allocations.count <= MasterState.rememberedAllocations,
@@ -72,37 +77,40 @@ package struct MasterState: Sendable, Hashable {
         self.maxVolumeID = maxVolumeID
         self.keyCeiling = keyCeiling
         self.allocations = allocations
-        self.legacyMembership = legacyMembership
         self.catalog = catalog
-        format = catalog.isEnabled ? .catalog : .basic
     }
 
     /// Applies a committed command; a refused command leaves the state unchanged.
     package mutating func apply(_ command: MasterCommand) -> MasterResult {
         switch command {
-        case .succeed(let id): succeed(id)
-        case .allocateVolumeIDs(let count, let request): allocate(count, request)
-        case .raiseMaxVolumeID(let id): raiseMaxVolumeID(id)
-        case .reserveKeys(let count): reserveKeys(count)
-        case .raiseKeyCeiling(let key): raiseKeyCeiling(key)
-        case .setLegacyMembers(let id, let directories): setLegacyMembers(id, directories)
-        case .clearLegacyMembers: clearLegacyMembers()
-        case .expectCopy(let id, let directories): expectCopy(id, directories)
-        case .enableCatalog(let authority): enableCatalog(authority)
-        case .changeCatalog(let changes): changeCatalog(changes)
+        case .succeed(let id): return succeed(id)
+        case .allocateVolumeIDs(let count, let request): return allocate(count, request)
+        case .raiseMaxVolumeID(let id): return raiseMaxVolumeID(id)
+        case .reserveKeys(let count): return reserveKeys(count)
+        case .raiseKeyCeiling(let key): return raiseKeyCeiling(key)
+        case .enableCatalog(let authority): return enableCatalog(authority)
+        case .changeCatalog(let changes): return changeCatalog(changes)
+        case .setDrains(let marks): drains = Set(marks).sorted()
+        case .setNote(let note, let bytes): notes[note] = bytes.isEmpty ? nil : bytes
+        case .raiseFormat(let new): format = max(format, new)
+        case .setLegacyMembers(let id, let directories): legacyMembership.set(directories, of: id)
+        case .expectCopy(let id, let directories): legacyMembership.expect(directories, of: id)
+        case .clearUnverifiable:
+            drains = []
+            notes = [:]
+            legacyMembership = LegacyMembership()
         }
+        return .applied
     }
 
     private mutating func enableCatalog(_ authority: UInt64) -> MasterResult {
         guard authority != 0 else { return .refused(.catalogOff) }
         catalog.enable(authority: authority)
-        format = max(format, .catalog)
         return .catalogEnabled
     }
 
     private mutating func changeCatalog(_ changes: [CatalogChange]) -> MasterResult {
         guard catalog.isEnabled else { return .refused(.catalogOff) }
-        format = changes.reduce(format) { max($0, $1.format) }
         return .catalogChanged(changes.map { catalog.apply($0) })
     }
 
@@ -158,22 +166,5 @@ package struct MasterState: Sendable, Hashable {
         guard key < MasterState.reportedKeyLimit else { return .refused(.keyJump(reported: key)) }
         keyCeiling = max(keyCeiling, key + 1)
         return .keyCeiling(keyCeiling)
-    }
-
-    private mutating func setLegacyMembers(_ id: VolumeID, _ directories: [DirectoryID])
-        -> MasterResult
-    {
-        legacyMembership.set(directories, of: id)
-        return .legacyMembersSet
-    }
-
-    private mutating func expectCopy(_ id: VolumeID, _ directories: [DirectoryID]) -> MasterResult {
-        legacyMembership.expect(directories, of: id)
-        return .legacyMembersSet
-    }
-
-    private mutating func clearLegacyMembers() -> MasterResult {
-        legacyMembership = LegacyMembership()
-        return .legacyMembersSet
     }
 }

@@ -19,7 +19,7 @@ public struct ClusterID: Sendable, Hashable, CustomStringConvertible {
     ///
     /// In a cluster with this flag, callers that are not on the allow list are refused by default.
     /// The master that creates the cluster sets the flag. Because the flag is part of the id, it
-    /// reaches every master, and earlier releases store it unchanged.
+    /// reaches every master.
     package var marked: ClusterID { ClusterID(high: high & ~0xF000 | 0x8000, low: low) }
 
     package var isMarked: Bool { self == marked }

@@ -45,8 +45,8 @@ public struct Leadership: Sendable, Hashable {
     public var advertise = ""
     /// The ``ReplicatedState/formatLevel`` of the applied state.
     package var formatLevel: UInt8 = 0
-    /// On a leader, a message for each master that blocks a later format level, by level.
-    package var upgradeBlockers: [UInt8: [String]] = [:]
+    /// On a leader, a message for each master that keeps the state from its newest format.
+    package var upgradeBlockers: [String] = []
 
     /// Creates the initial status of a node.
     public init(node: NodeID) { self.node = node }
@@ -64,7 +64,7 @@ public struct Leadership: Sendable, Hashable {
         var stopped: String?
         var advertise: String
         var formatLevel: UInt8
-        var upgradeBlockers: [UInt8: [String]]
+        var upgradeBlockers: [String]
     }
 
     var observedState: ObservedState {

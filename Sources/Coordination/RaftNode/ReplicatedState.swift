@@ -27,6 +27,8 @@ public protocol ReplicatedState: Sendable {
     mutating func apply(_ command: [UInt8]) throws -> Output
     /// The newest format that this program reads; see ``FormatSupport``.
     static var newestFormatLevel: UInt8 { get }
+    /// The oldest format that this program writes; a master that cannot read it is ignored.
+    static var oldestFormatLevel: UInt8 { get }
     /// The format of this state; a master that cannot read it may not join.
     var formatLevel: UInt8 { get }
 }
@@ -34,6 +36,8 @@ public protocol ReplicatedState: Sendable {
 extension ReplicatedState {
     /// The default, for a state machine with a single format.
     public static var newestFormatLevel: UInt8 { 0 }
+    /// The default, for a state machine with a single format.
+    public static var oldestFormatLevel: UInt8 { 0 }
     /// The default, for a state machine with a single format.
     public var formatLevel: UInt8 { 0 }
 }

@@ -118,9 +118,6 @@ struct BucketDirectory {
             throw BucketError(
                 .oldServer, "buckets need release 0.6 on every volume server: upgrade \(old.url)")
         }
-        if let blocker = topology.formatBlockers[.buckets] {
-            throw BucketError(.oldServer, blocker)
-        }
         guard table.all.count < Self.limit else {
             throw BucketError(.tooManyBuckets, "a cluster can have \(Self.limit) buckets")
         }

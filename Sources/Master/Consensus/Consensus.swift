@@ -1,4 +1,4 @@
-package import Allocation
+import Allocation
 import Metrics
 package import Raft
 
@@ -92,8 +92,11 @@ package struct ConsensusStatus: Sendable, Hashable {
     package internal(set) var stopped: String?
     /// This master's advertised `host:port`; empty until its port is bound.
     var advertise = ""
-    /// Why the catalog cannot store its first change of a format now; set only on the leader.
-    package internal(set) var formatBlockers: [StateFormat: String] = [:]
+    /// The masters that keep the state from its newest format, with reasons; set only on the leader.
+    var upgradeBlockers: [String] = []
+
+    /// Whether this master is the leader, and all masters agree to the newest format.
+    var mayRaiseFormat: Bool { isLeading && upgradeBlockers.isEmpty }
 
     /// A nonzero hash of the cluster id and ``recoveryNumber``, by which the catalog detects a
     /// recovery.

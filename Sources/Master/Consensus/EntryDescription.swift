@@ -49,16 +49,12 @@ package struct EntryDescription {
         case .raiseMaxVolumeID(let id): ["never allocate a volume id up to \(id)"]
         case .reserveKeys(let count): ["reserve \(count) file keys"]
         case .raiseKeyCeiling(let key): ["never reserve a file key up to \(key)"]
-        case .setLegacyMembers(LegacyMembership.drained, let marks):
-            ["drain \(marks.count) servers or directories"]
+        case .setDrains(let marks): ["drain \(marks.count) servers or directories"]
+        case .setNote(let note, _): ["store the note \"\(note)\""]
+        case .raiseFormat(let format): ["use format \(format.rawValue) from now on"]
         case .setLegacyMembers(let id, let marks):
-            [
-                MasterNote(rawValue: LegacyMembership.drained - id).map {
-                    "store the note \"\($0)\""
-                }
-                    ?? "volume \(id): valid replicas in \(text(marks))"
-            ]
-        case .clearLegacyMembers: ["clear the drains, notes and replica sets"]
+            ["volume \(id): valid replicas in \(text(marks))"]
+        case .clearUnverifiable: ["clear the drains, notes and replica sets"]
         case .expectCopy(let id, let marks): ["volume \(id): being copied to \(text(marks))"]
         case .enableCatalog: ["turn the catalog on"]
         case .changeCatalog(let changes): changes.map(line)

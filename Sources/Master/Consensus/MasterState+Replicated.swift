@@ -4,6 +4,7 @@ import RaftNode
 extension MasterState: ReplicatedState {
     /// The newest version of the stored state that this release reads.
     package static var newestFormatLevel: UInt8 { StateFormat.newest.rawValue }
+    package static var oldestFormatLevel: UInt8 { StateFormat.oldest.rawValue }
 
     package var formatLevel: UInt8 { format.rawValue }
 

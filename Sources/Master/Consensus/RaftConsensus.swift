@@ -23,7 +23,7 @@ final class RaftConsensus: Consensus {
         let start = ContinuousClock.now
         defer { commits.add(since: start) }
         return try await asked { () async throws(NodeError) in
-            try await node.propose(command.encoded)
+            try await node.propose(node.state.encode(command))
         }
     }
 
@@ -104,18 +104,6 @@ extension ConsensusStatus {
         waiting = leadership.waiting
         stopped = leadership.stopped
         advertise = leadership.advertise
-        let blockers = leadership.upgradeBlockers
-        // Each of these features needs a newer format of the replicated state, which every master
-        // must be able to read.
-        for (format, use) in [
-            (StateFormat.erasureCoding, "use of erasure coding"), (.rules, "rule"),
-            (.sites, "mirror"), (.tiers, "use of the tier"),
-            (.buckets, "bucket or rule with writableVolumes"),
-        ] {
-            formatBlockers[format] = blockers[format.rawValue].map {
-                "the first \(use) needs every master to run this release without -holdUpgrade, but "
-                    + $0.joined(separator: "; ")
-            }
-        }
+        upgradeBlockers = leadership.upgradeBlockers
     }
 }

@@ -24,7 +24,7 @@ public enum RescueMargins {
         [
             volumeIDs(lastVolumeIDs),
             MasterCommand.reserveKeys(count: MasterState.keyBatch).encoded,
-            MasterCommand.clearLegacyMembers.encoded,
+            MasterCommand.clearUnverifiable.encoded,
         ]
     }
 

@@ -26,28 +26,15 @@ public struct StoredState: Sendable {
         return "on: \(Quantity.count(catalog.volumeCount, "volume")), "
             + "\(Quantity.count(catalog.replicaCount, "replica")), "
             + Quantity.count(catalog.directories.count, "directory", "directories")
-            + (newestFeature.map { "; \($0)" } ?? "")
     }
 
-    /// What has raised the format of the state, and so prevents a rollback.
-    private var newestFeature: String? {
-        switch state.format {
-        case .basic, .catalog: nil
-        case .erasureCoding: "erasure coding was used"
-        case .rules: "rules were used (\(state.catalog.rules.count) now)"
-        case .sites: "a mirror was used"
-        case .tiers: "the tier was used"
-        case .buckets: "a bucket or a rule with writableVolumes was used"
-        }
-    }
+    /// The level of the state's format, which decides the releases that can open it.
+    public var formatLevel: Int { Int(state.format.rawValue) }
 
     /// The encoded Raft commands that restore the active drains after a forced recovery.
     ///
     /// They are needed because ``RescueMargins/recovery`` clears all drains.
     public var drainCommands: [[UInt8]] {
-        guard let keys = state.legacyMembership.members[LegacyMembership.drained] else {
-            return []
-        }
-        return [MasterCommand.setLegacyMembers(LegacyMembership.drained, keys).encoded]
+        state.drains.isEmpty ? [] : [state.encode(.setDrains(state.drains))]
     }
 }

@@ -90,10 +90,6 @@ final class LeaderEnvironment: ClusterEnvironment {
 
     /// Refuses a change unless every master can decode it, because one that cannot would stop.
     private func refusal(of change: CatalogChange) -> StepError? {
-        guard change.format > .catalog else { return nil }
-        if let blocker = consensus.raftStatus.formatBlockers[change.format] {
-            return StepError(.refused, blocker)
-        }
         let decoded = try? MasterCommand(decoding: MasterCommand.changeCatalog([change]).encoded)
         return decoded == nil ? StepError(.failed, "the encoding has impossible sizes") : nil
     }

@@ -13,7 +13,7 @@ package struct GatewayRegistry: Sendable {
     package init(_ core: MasterCore) { self.core = core }
 
     private var roster: GatewayRoster {
-        let note = MasterNote.gateways.bytes(in: core.consensus.state)
+        let note = core.consensus.state[.gateways]
         guard !note.isEmpty else { return GatewayRoster() }
         if let known = core.shared.withLock({ $0.leader?.gateways.decoded }), known.note == note {
             return known.roster

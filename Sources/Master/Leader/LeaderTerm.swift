@@ -48,7 +48,6 @@ extension MasterCore {
                 shared.leader?.task = Task { await self.lead(term) }
                 begun = term
             }
-            shared.topology.formatBlockers = raftStatus.formatBlockers
             leading.store(shared.leader != nil, ordering: .relaxed)
             masters.update(raftStatus, isOwn: shared.leader != nil)
             return (begun, ended, begun != nil && shared.leader?.keys.startRefill() == true)

@@ -7,8 +7,8 @@ import Locks
 
 /// The background tasks that run for the duration of a leader term.
 extension MasterCore {
-    /// The pause after a failure to turn the catalog on.
-    private static let enablingPause = Duration.milliseconds(100)
+    /// The pause after a failure to enable the catalog or to raise the format.
+    private static let retryPause = Duration.milliseconds(100)
     /// The interval in seconds between checks for a shortage of writable volumes.
     private static let growthSeconds = 5
 
@@ -107,7 +107,27 @@ extension MasterCore {
 
     private func schedule(_ term: LeaderTerm) async {
         await enableCatalog()
+        async let _ = raiseFormat()
         await execute(term)
+    }
+
+    /// Moves the state to the newest format as soon as all masters agree.
+    private func raiseFormat() async {
+        while !Task.isCancelled, consensus.state.format < .newest {
+            guard consensus.raftStatus.mayRaiseFormat else {
+                await masters.raftStatusChanged.wait(within: nil) {
+                    consensus.raftStatus.mayRaiseFormat
+                }
+                continue
+            }
+            if (try? await consensus.propose(.raiseFormat(.newest))) == nil {
+                try? await Task.sleep(for: MasterCore.retryPause)
+            } else {
+                logger.info(
+                    "the masters' state has a new format, which earlier releases cannot read",
+                    metadata: ["level": "\(StateFormat.newest.rawValue)"])
+            }
+        }
     }
 
     /// Enables the catalog, and retries until that is committed or the task is cancelled.
@@ -122,7 +142,7 @@ extension MasterCore {
             if result == .catalogEnabled {
                 logger.info("the volume catalog is on")
             } else {
-                try? await Task.sleep(for: MasterCore.enablingPause)
+                try? await Task.sleep(for: MasterCore.retryPause)
             }
         }
     }

@@ -24,13 +24,6 @@ public struct MasterConfiguration: Sendable {
     public var remembered: RememberedCluster?
     /// The initial election timeout and Raft heartbeat interval.
     public var raft = RaftSettings()
-    /// Whether to keep the format of the masters' state, so that they can still be downgraded.
-    ///
-    /// This postpones the catalog if it is off, and erasure coding if it was never used.
-    public var holdsUpgrade: Bool {
-        get { raft.holdsUpgrade }
-        set { raft.holdsUpgrade = newValue }
-    }
     /// The gRPC port; 0 means `port` + 10000.
     public var grpcPort = 0
     /// Masters whose gRPC port is not their port + 10000.

@@ -61,7 +61,7 @@ struct LeaderSite: SiteResources {
         let state = core.consensus.state
         let memory = core.shared.withLock { $0.leader?.site }
         return memory?.note(in: state, decode: SiteNote.init(stored:))
-            ?? SiteNote(stored: MasterNote.site.bytes(in: state))
+            ?? SiteNote(stored: state[.site])
     }
 
     func changeNote(_ change: (SiteNote) -> SiteNote) async throws(StepError) {

@@ -70,9 +70,8 @@ struct SiteRPC {
         }
         let keeper = try await LeaderSite(core: core).keeper()
         do throws(StepError) {
-            var overview = try await keeper.describe(
+            let overview = try await keeper.describe(
                 after: request.hasCursor ? request.cursor.decoded : nil, taking: request.report)
-            overview.blocker = core.raftStatus.formatBlockers[.sites] ?? overview.blocker
             return .init(overview)
         } catch {
             throw RPCError(code: .unavailable, message: error.description)

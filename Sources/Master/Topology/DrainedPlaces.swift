@@ -37,7 +37,7 @@ extension Topology {
 
     /// Replaces the list of drains, and updates every server to match.
     mutating func setDrained(_ drains: [DirectoryID]) {
-        legacyMembership.set(drains, of: LegacyMembership.drained)
+        self.drains = drains
         for (key, places) in servers.values.map({ ($0.key, activeDrains($0)) }) {
             withServer(key) { $0.drains = places }
         }

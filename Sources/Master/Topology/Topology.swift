@@ -16,10 +16,9 @@ package struct Topology {
     ///
     /// Until an upgrade enables the catalog in Raft, its rows exist only in this leader's memory.
     package internal(set) var catalog = Catalog() { didSet { collections.forgetRules() } }
-    /// The active drains, and each volume's valid replicas as release 0.1 recorded them.
     package internal(set) var legacyMembership = LegacyMembership()
-    /// See ``ConsensusStatus/formatBlockers``.
-    package internal(set) var formatBlockers: [StateFormat: String] = [:]
+    /// The marks of the servers and directories that are being drained.
+    package internal(set) var drains: [DirectoryID] = []
 
     package private(set) var servers = ServerTable()
     /// The servers that are not shutting down, sorted by key.
@@ -109,6 +108,7 @@ package struct Topology {
         empty.previousLocations = previousLocations
         empty.catalog = state.catalog
         empty.legacyMembership = state.legacyMembership
+        empty.drains = state.drains
         self = empty
     }
 

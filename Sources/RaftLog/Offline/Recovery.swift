@@ -30,7 +30,7 @@ extension ClusterIdentity {
     /// `mark`. If two groups of masters are recovered independently, their counts are equal and
     /// `mark` breaks the tie: the group with the lower recovery number stops.
     ///
-    /// Earlier releases stored only the count, in the lower bits.
+    /// A stored number whose upper bits are zero is a plain count.
     public func next(mark: UInt32) -> ClusterIdentity? {
         let count = recoveryNumber >> 32 == 0 ? recoveryNumber : recoveryNumber >> 32
         guard count < UInt32.max else { return nil }
@@ -211,7 +211,6 @@ extension Contents {
     ) throws(LMDBError) {
         try txn.removeAll(in: tables.log)
         try txn.removeAll(in: tables.state)
-        try putVersion(Schema.version, txn)
         try putStart(Schema.Start(), txn)
         try putHardState(HardState(), txn)
         try putNodeState(StoredNodeState(phase: .joining, identity: identity), txn)

@@ -84,6 +84,9 @@ public struct ByteReader<Faults: ByteFaults>: Sendable {
         return bytes[position..<position + count]
     }
 
+    /// Whether all input has been read.
+    public var isAtEnd: Bool { position == bytes.count }
+
     /// Throws if any input is left unread.
     public func end() throws(Faults.Failure) {
         guard position == bytes.count else {

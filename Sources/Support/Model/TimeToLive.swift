@@ -108,6 +108,14 @@ public struct TimeToLive: Sendable, Hashable {
         self = .longest
     }
 
+    /// Decodes ``number``.
+    package init(number: UInt32) {
+        self.init(stored: UInt8(truncatingIfNeeded: number >> 8), UInt8(truncatingIfNeeded: number))
+    }
+
+    /// The two stored bytes as one number, for messages.
+    package var number: UInt32 { UInt32(count) << 8 | UInt32(unit.rawValue) }
+
     /// Whether files never expire.
     public var isNone: Bool { count == 0 }
 

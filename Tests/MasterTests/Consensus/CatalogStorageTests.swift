@@ -48,25 +48,22 @@ import Testing
         return row
     }
 
-    @Test func onlyTheFirstEncodingRaisesTheFormatAndARecoveryKeepsIt() throws {
+    @Test func aRecoveryForgetsRetiredEncodings() throws {
         var state = MasterState()
         var row = Self.row(1, ["a"])
-        _ = state.apply(.enableCatalog(authority: 7))
-        _ = state.apply(.changeCatalog([.put(row)]))
-        #expect(MasterCommand.changeCatalog([.put(row)]).encoded[1] == 10)
-        #expect(state.formatLevel == 1 && state.encoded[0] == 3)
-        row.revision = 1
         row.encodings.retired = [5]
+        _ = state.apply(.enableCatalog(authority: 7))
         _ = state.apply(.changeCatalog([.put(row)]))
         // The retirement may never have been committed.
         _ = state.apply(.enableCatalog(authority: 8))
         #expect(state.catalog[1]?.encodings.isEmpty == true)
-        #expect(try MasterState(decoding: state.encoded, pages: state.pages).formatLevel == 2)
     }
 
-    @Test func itActsLikeADictionaryThroughCommandsAndSnapshots() throws {
+    @Test(arguments: StateFormat.allCases)
+    func itActsLikeADictionaryThroughCommandsAndSnapshots(_ format: StateFormat) throws {
         var random = Seed("catalog")
         var state = MasterState()
+        _ = state.apply(.raiseFormat(format))
         _ = state.apply(.enableCatalog(authority: 7))
         var rows: [VolumeID: VolumeRow] = [:]
         var directories: [DirectoryID: DirectoryRow] = [:]
@@ -107,7 +104,7 @@ import Testing
                 }
             }
             let command = MasterCommand.changeCatalog([change])
-            #expect(try MasterCommand(decoding: command.encoded) == command)
+            #expect(try MasterCommand(decoding: state.encode(command)) == command)
             #expect(state.apply(command) == .catalogChanged([expected]))
             #expect(state.catalog[id] == rows[id])
             guard step % 100 == 99 else { continue }
@@ -161,9 +158,11 @@ import Testing
         }
     }
 
-    @Test func damagedPagesAreAnErrorOrRowsThatCanBeRead() throws {
+    @Test(arguments: StateFormat.allCases)
+    func damagedPagesAreAnErrorOrRowsThatCanBeRead(_ format: StateFormat) throws {
         var random = Seed("pages")
         var state = MasterState()
+        _ = state.apply(.raiseFormat(format))
         _ = state.apply(.enableCatalog(authority: 7))
         _ = state.apply(.changeCatalog((1...4).map { .put(Self.randomRow($0, &random)) }))
         let page = try #require(state.pages[0])
@@ -229,8 +228,8 @@ import Testing
                     contentsOf: URL(filePath: Repository.fixtures + "/catalog/encodings/" + name)))
         }
         let command = try MasterCommand(decoding: try file("entry"))
-        #expect(try command.encoded == file("entry"))
         var state = MasterState()
+        #expect(try state.encode(command)[2...] == file("entry")[2...])
         _ = state.apply(.enableCatalog(authority: 7))
         _ = state.apply(command)
         #expect(try MasterState(decoding: file("state"), pages: [0: file("page")]) == state)
@@ -245,13 +244,15 @@ import Testing
         #expect(state.catalog[3]?.encodings == expected)
     }
 
+    private static func old(_ command: MasterCommand) -> [UInt8] { MasterState().encode(command) }
+
     @Test func theTimeOfADecodeKeepsItsFormat() throws {
         var row = Self.row(3, [])
         row.encodings.decodedAt = 300
         let command = MasterCommand.changeCatalog([.put(row)])
         // The row ends with the flags, the failure domain, the time and two empty lists.
-        #expect(command.encoded.suffix(6) == [4, 0, 0xAC, 0x02, 0, 0])
-        #expect(try MasterCommand(decoding: command.encoded) == command)
+        #expect(Self.old(command).suffix(6) == [4, 0, 0xAC, 0x02, 0, 0])
+        #expect(try MasterCommand(decoding: Self.old(command)) == command)
     }
 
     @Test func unconvertedVolumesAreStoredWithinTheServerID() throws {
@@ -259,8 +260,8 @@ import Testing
         row.unconvertedVolumes = [3, 40]
         let older = DirectoryRow(name: "a", serverID: "s\u{0}3\u{0}40", url: "h:1")
         let command = MasterCommand.changeCatalog([.putDirectory(row)])
-        #expect(command.encoded == MasterCommand.changeCatalog([.putDirectory(older)]).encoded)
-        #expect(try MasterCommand(decoding: command.encoded) == command)
+        #expect(Self.old(command) == Self.old(MasterCommand.changeCatalog([.putDirectory(older)])))
+        #expect(try MasterCommand(decoding: Self.old(command)) == command)
     }
 
     @Test func theTimeOfAReplacementIsStoredWithinTheServerID() throws {
@@ -269,8 +270,8 @@ import Testing
         row.replacedAt = 77
         let older = DirectoryRow(name: "a", serverID: "s\u{0}3\u{0}r77", url: "h:1")
         let command = MasterCommand.changeCatalog([.putDirectory(row)])
-        #expect(command.encoded == MasterCommand.changeCatalog([.putDirectory(older)]).encoded)
-        #expect(try MasterCommand(decoding: command.encoded) == command)
+        #expect(Self.old(command) == Self.old(MasterCommand.changeCatalog([.putDirectory(older)])))
+        #expect(try MasterCommand(decoding: Self.old(command)) == command)
     }
 
     @Test func aResumptionIsStoredAsRetiredReplicas() throws {
@@ -290,28 +291,28 @@ import Testing
         resumed.resumption?.digest = .init(sum: 0x1234, files: 5)
         let command = MasterCommand.changeCatalog([.put(resumed)])
         #expect(
-            command.encoded
-                == MasterCommand.changeCatalog([.put(row(retired: [0xB] + stored))]).encoded)
-        #expect(try MasterCommand(decoding: command.encoded) == command)
-        // An earlier release may drop the oldest entries, or add one.
+            Self.old(command)
+                == Self.old(MasterCommand.changeCatalog([.put(row(retired: [0xB] + stored))])))
+        #expect(try MasterCommand(decoding: Self.old(command)) == command)
+        // A release without resumptions may have dropped the oldest entries, or added one.
         let edits: [[UInt64]] = [[0xB] + stored[1...], Array(stored[3...]), stored + [0xB]]
         for retired in edits {
             let edited = MasterCommand.changeCatalog([.put(row(retired: retired))])
-            #expect(try MasterCommand(decoding: edited.encoded) == edited)
+            #expect(try MasterCommand(decoding: Self.old(edited)) == edited)
         }
     }
 
     @Test func aRecoveryKeepsRowsAndDrains() throws {
         let root = try unpack()
         let before = try stored(root)
-        #expect(before.state.legacyMembership.members.count == 2)
+        #expect(before.state.legacyMembership.members.count == 1)
         let members = try #require(try RaftOffline.status(root.file("raft")).log).membership
         _ = try RaftOffline.recover(
             root.file("raft"), keep: members.voters,
             commands: RescueMargins.recovery + before.drainCommands)
         let after = try stored(root).state
         #expect(after.catalog == before.state.catalog)
-        #expect(
-            after.legacyMembership.members == [LegacyMembership.drained: [DirectoryID("server s")]])
+        #expect(after.drains == [DirectoryID("server s")])
+        #expect(after.legacyMembership == LegacyMembership() && after.format == .positional)
     }
 }

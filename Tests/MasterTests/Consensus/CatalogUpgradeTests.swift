@@ -10,14 +10,6 @@ import Testing
 
 /// How a leader turns the catalog on, and takes over a state that has none.
 @Suite(.timeLimit(.minutes(2))) struct CatalogUpgradeTests {
-    @Test func aLeaderEnablesTheCatalogAlthoughItHoldsTheUpgrade() async throws {
-        let masters = MemoryCluster()
-        let core = try await makeCore(state: masters) { $0.holdsUpgrade = true }
-        try await core.awaitCatalog()
-        #expect(masters.state.catalog.authority == core.consensus.raftStatus.authority)
-        #expect(masters.state.format == .catalog)
-    }
-
     @Test func recoveredMastersAdoptEveryVolumeAgain() async throws {
         let cluster = try await ManagedCluster("a", "a", replication: "001")
         let recovered = cluster.masters.afterCrash()

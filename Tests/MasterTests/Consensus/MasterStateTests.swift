@@ -180,11 +180,14 @@ import Testing
             .allocateVolumeIDs(count: 7, request: RequestID(high: .max, low: 0)),
             .raiseMaxVolumeID(.max), .reserveKeys(count: .max), .raiseKeyCeiling(0),
             .setLegacyMembers(3, [DirectoryID("one"), DirectoryID("two")]),
-            .setLegacyMembers(.max, []),
-            .clearLegacyMembers, .expectCopy(4, [DirectoryID("three")]),
+            .setDrains([]), .setDrains([DirectoryID(bits: 1), DirectoryID(bits: .max)]),
+            .setNote(.site, []), .setNote(.gateways, [0, 1, 2, 3, 4, 255, 0]),
+            .raiseFormat(.numbered),
+            .clearUnverifiable, .expectCopy(4, [DirectoryID("three")]),
         ]
         for command in commands {
             #expect(try MasterCommand(decoding: command.encoded) == command)
+            #expect(try MasterCommand(decoding: MasterState().encode(command)) == command)
         }
     }
 
@@ -219,7 +222,7 @@ import Testing
         let three = DirectoryID("3")
         var state = MasterState()
         #expect(state.legacyMembership.include(three, of: 5))
-        #expect(state.apply(.setLegacyMembers(5, [one, two, one])) == .legacyMembersSet)
+        #expect(state.apply(.setLegacyMembers(5, [one, two, one])) == .applied)
         #expect(state.legacyMembership.include(two, of: 5))
         #expect(!state.legacyMembership.include(three, of: 5))
         #expect(state.legacyMembership.include(three, of: 6))
@@ -234,7 +237,7 @@ import Testing
         _ = state.apply(.setLegacyMembers(5, [one, two]))
         #expect(
             state.legacyMembership.include(two, of: 5) && state.legacyMembership.expected.isEmpty)
-        _ = state.apply(.clearLegacyMembers)
+        _ = state.apply(.clearUnverifiable)
         #expect(state.legacyMembership == LegacyMembership())
         // The oldest volumes make room.
         let many = (0..<UInt64(LegacyMembership.limit / 2)).map { DirectoryID(bits: $0) }
@@ -243,8 +246,8 @@ import Testing
     }
 
     @Test func damageIsAnError() {
-        #expect(throws: MasterCodingError.version(found: 9, expected: 8)) {
-            try MasterState(decoding: [9])
+        #expect(throws: MasterCodingError.version(found: 10, expected: 9)) {
+            try MasterState(decoding: [10])
         }
         #expect(throws: MasterCodingError.truncated(at: 0, wanted: 1, length: 0)) {
             try MasterCommand(decoding: [])
@@ -260,15 +263,17 @@ import Testing
         #expect(throws: MasterCodingError.contradictory) { try MasterState(decoding: bytes) }
     }
 
-    @Test func randomBytesNeverCrash() throws {
+    @Test(arguments: StateFormat.allCases) func randomBytesNeverCrash(_ format: StateFormat) throws
+    {
         var system = SystemRandomNumberGenerator()
         let seed = system.next()
         var random = SeededGenerator(seed: seed)
         var state = MasterState()
         for _ in 0..<300 { _ = state.apply(MasterStateTests.randomCommand(&random)) }
+        _ = state.apply(.raiseFormat(format))
         let whole = state.encoded
         var accepted = 0
-        for _ in 0..<20_000 {
+        for _ in 0..<5000 {
             var bytes = whole
             for _ in 0..<Int.random(in: 1...3, using: &random) {
                 bytes[Int.random(in: bytes.indices, using: &random)] = UInt8(
@@ -280,7 +285,7 @@ import Testing
             // Whatever is accepted is a state that can be used and kept.
             if let decoded = try? MasterState(decoding: bytes) {
                 accepted += 1
-                #expect(decoded.encoded == bytes, "seed \(seed)")
+                #expect(try MasterState(decoding: decoded.encoded) == decoded, "seed \(seed)")
             }
         }
         #expect(accepted > 0, "seed \(seed)")

@@ -171,7 +171,7 @@ struct ManagedCluster: Sendable {
             for one in marks { group.addTask { try await cluster.core.setDrained(one, true) } }
         }
         #expect(
-            cluster.masters.state.legacyMembership.members[LegacyMembership.drained]
+            cluster.masters.state.drains
                 == marks.joined().sorted())
         #expect(cluster.core.topology.drainedDirectories(of: "id-s1:1") == ["id-s1:1"])
     }

@@ -38,9 +38,9 @@ import Testing
         let stored: [UInt8] = name + [0xFF, 10, 3, 3, 3, 0x73, 0x73, 0x64, 0xAC, 2, 1, 0, 0, 4, 2]
         let entry: [UInt8] = [1, 12, 0, 0, 0, 27, 5] + name + [0] + stored
         #expect(try MasterCommand(decoding: entry) == .changeCatalog([Self.adding(rule)]))
-        #expect(MasterCommand.changeCatalog([Self.adding(rule)]).encoded == entry)
         let state = Self.state(rule)
-        #expect(state.pages == [1 << 33: stored] && state.encoded[0] == 5)
+        #expect(state.encode(.changeCatalog([Self.adding(rule)])) == [1, 15] + entry[2...])
+        #expect(state.pages == [1 << 33: stored] && state.encoded[0] == 8)
         #expect(try MasterState(decoding: state.encoded, pages: state.pages) == state)
         for length in 1..<stored.count {
             #expect(throws: MasterCodingError.self) {
@@ -50,8 +50,8 @@ import Testing
         }
     }
 
-    @Test func aRecoveryKeepsRulesAndTheirRemovalKeepsTheFormat() throws {
-        #expect(Self.state().format == .catalog && Self.state().pages.isEmpty)
+    @Test func aRecoveryKeepsRules() throws {
+        #expect(Self.state().pages.isEmpty)
         let rule = try Self.rule("a*", [.quota: "1GB"])
         var state = Self.state(rule)
         _ = state.apply(.enableCatalog(authority: 8))
@@ -59,31 +59,20 @@ import Testing
         #expect(state.apply(.changeCatalog([Self.adding(rule)])) == .catalogChanged([.conflict]))
         _ = state.apply(.changeCatalog([.replaceRule(rule, with: CollectionRule(name: "a*"))]))
         #expect(state.catalog.rules.isEmpty)
-        #expect(try MasterState(decoding: state.encoded, pages: state.pages).format == .rules)
     }
 
-    @Test(arguments: [false, true]) func aTierRuleSurvivesTheLogAndASnapshot(_ hasRatio: Bool)
-        throws
-    {
-        var rule = try Self.rule("a", [.quota: "1GB", .tierAfter: "180d"])
-        if hasRatio { try rule.set(.shards, to: "4+2") }
+    @Test(arguments: StateFormat.allCases, 1..<8)
+    func laterFieldsSurviveTheLogAndASnapshot(_ format: StateFormat, fields: Int) throws {
+        var rule = try Self.rule("a", [.quota: "1GB"])
+        if fields & 1 != 0 { try rule.set(.shards, to: "4+2") }
+        if fields & 2 != 0 { try rule.set(.tierAfter, to: "180d") }
+        if fields & 4 != 0 { try rule.set(.writableVolumes, to: "24") }
         let command = MasterCommand.changeCatalog([Self.adding(rule)])
-        let state = Self.state(rule)
-        #expect(try MasterCommand(decoding: command.encoded) == command)
+        var state = Self.state(rule)
+        _ = state.apply(.raiseFormat(format))
+        #expect(try MasterCommand(decoding: state.encode(command)) == command)
         let restored = try MasterState(decoding: state.encoded, pages: state.pages)
-        #expect(restored.format == .tiers && restored.catalog.rules.all == [rule])
-    }
-
-    @Test(arguments: [false, true], [false, true])
-    func writableVolumesSurviveTheLogAndASnapshot(hasRatio: Bool, hasTier: Bool) throws {
-        var rule = try Self.rule("a", [.writableVolumes: "24"])
-        if hasRatio { try rule.set(.shards, to: "4+2") }
-        if hasTier { try rule.set(.tierAfter, to: "180d") }
-        let command = MasterCommand.changeCatalog([Self.adding(rule)])
-        let state = Self.state(rule)
-        #expect(try MasterCommand(decoding: command.encoded) == command)
-        let restored = try MasterState(decoding: state.encoded, pages: state.pages)
-        #expect(restored.format == .buckets && restored.catalog.rules.all == [rule])
+        #expect(restored.format == format && restored.catalog.rules.all == [rule])
     }
 
     @Test func theClosestRuleAppliesByTheBytesOfItsName() throws {
@@ -186,13 +175,6 @@ import Testing
             try await expect("POST", "/col/rule?collection=c&qouta=5kB", 400, "qouta")
             try await expect(
                 "POST", "/col/rule?collection=c&disk=nvme", 406, "no volume server with")
-            masters.cluster.alter(isAnnounced: true) {
-                $0.formatBlockers[.rules] = "master m is old"
-            }
-            try await expect("POST", "/col/rule?collection=c&quota=5kB", 406, "master m is old")
-            masters.cluster.alter(isAnnounced: true) { _ in }
-            #expect(masters.cluster.state.format == .catalog)
-
             try await expect(
                 "POST", "/col/rule?collection=c&quota=5kB&replication=001", 200, #""bytes":5000"#)
             try await expect("GET", "/dir/assign?collection=c", 406, #""cause":"quota""#)

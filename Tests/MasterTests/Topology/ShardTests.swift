@@ -197,19 +197,11 @@ extension Encoding {
             try await expect("encode&shards=30%2B3", 400, "at most 32")
             try await expect("encode&shards=4+2&dryRun=1", 400, "true or false")
             try await expect("delete&dryRun=true", 400, "dryRun needs")
-            masters.cluster.alter(isAnnounced: true) {
-                $0.formatBlockers[.erasureCoding] = "master m is old"
-            }
-            try await expect("encode&shards=4+2", 406, "master m is old")
             var row = VolumeRow(VolumeInfo(id: 2), stage: .established, mode: .single)
             row.encodings.list(encoding, isReady: false)
-            await #expect(throws: StepError.self) { try await commit(row, core) }
-            masters.cluster.alter(isAnnounced: true) { _ in }
             row.encodings.listed[0].encoding.blockSize = 0
             await #expect(throws: StepError.self) { try await commit(row, core) }
-            #expect(masters.cluster.state.formatLevel == 1)
             try await expect("encode&shards=4+2", 202, #""kind":"encode""#)
-            await settled { masters.cluster.state.formatLevel == 2 }
         }
     }
 

@@ -72,12 +72,7 @@ final class RuleOperator: @unchecked Sendable {
     // MARK: Invariants
 
     /// Invariant 15: a step keeps the volume's TTL and replication.
-    ///
-    /// Invariant 18: only a rule raises the format.
     func check(_ change: CatalogChange, by leader: Leader) {
-        if lastRule == nil, world.register.format == .rules {
-            world.fail(18, "the masters' format was raised without a rule")
-        }
         switch change {
         case .replaceRule(_, let new):
             lastRule = new.isEmpty ? lastRule : new

@@ -162,11 +162,11 @@ extension World {
     }
 
     var drains: [DirectoryID] {
-        register.legacyMembership.members[LegacyMembership.drained] ?? []
+        register.drains
     }
 
     func setDrains(_ marks: [DirectoryID]) {
-        propose(.setLegacyMembers(LegacyMembership.drained, marks.sorted()))
+        propose(.setDrains(marks.sorted()))
         leader?.setDrained(drains)
     }
 

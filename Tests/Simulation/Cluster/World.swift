@@ -259,10 +259,16 @@ final class World: @unchecked Sendable {
 
     // MARK: Raft, as one register
 
+    private var proposalCount = 0
+
     /// Applies a command as every master would, from its bytes in the log.
     @discardableResult
     func propose(_ command: MasterCommand) -> MasterResult? {
-        guard let decoded = try? MasterCommand(decoding: command.encoded), decoded == command else {
+        // Masters read both formats at any time, so every other command has the old one.
+        proposalCount += 1
+        let bytes =
+            proposalCount.isMultiple(of: 2) ? command.encoded : MasterState().encode(command)
+        guard let decoded = try? MasterCommand(decoding: bytes), decoded == command else {
             fail(2, "a command does not survive its encoding: \(command)")
             return nil
         }

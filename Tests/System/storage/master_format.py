@@ -2,7 +2,7 @@
 """Decodes the directories of real masters with Python's `lmdb`, by "Master state" in docs/internals/format.md alone.
 
 The layouts of the tables, entries and commands are read from that page, so a field that it omits fails the check. The snapshot's state
-and the catalog's rows follow its prose. The binary is WEED_BINARY, and the servers use free ports on loopback.
+and the catalog's rows are read by the .proto file that the page links to. The binary is WEED_BINARY, and the servers use free ports on loopback.
 """
 
 import contextlib
@@ -24,6 +24,7 @@ from local_cluster import Cluster
 LMDB = "lmdb==3.1.0"
 WEED = os.path.abspath(os.environ.get("WEED_BINARY", ROOT / ".build/debug/weed"))
 SECTION = (ROOT / "docs/internals/format.md").read_text(encoding="utf-8").split("\n## Master state\n")[1].split("\n### Catalog\n")[0]
+PROTO = (ROOT / "docs/internals" / re.search(r"\((\S+\.proto)\)", SECTION)[1]).read_text(encoding="utf-8")
 
 
 def table(header):
@@ -64,9 +65,6 @@ class Reader:
         byte = self.number(1)
         return byte if byte < 128 else byte - 128 + 128 * self.varying()
 
-    def row_text(self):
-        return self.take(self.varying()).decode()
-
     def fields(self, layout):
         """Reads the fields that the first sentence of a cell lists. A list is returned under `items`."""
         head, _, repeated = layout.split(". ")[0].removesuffix(".").lower().partition(", then for each: ")
@@ -88,33 +86,33 @@ class Reader:
             found["items"] = [self.fields(repeated) for _ in range(found["count"])]
         return found
 
-    def volume(self):
-        row = {"id": self.varying(), "revision": self.varying(), "stage": self.number(1), "mode": self.number(1), "flags": self.number(1),
-               "replication": self.number(1), "ttl": self.number(2), "epochs": (self.varying(), self.varying()),
-               "collection": self.row_text(), "disk": self.row_text()}
-        return row | {"replicas": [(self.number(8), self.number(1)) for _ in range(self.varying())]}
-
-    def directory(self):
-        row = {"mark": self.number(8), "seen": self.varying(), "id": self.row_text()}
-        if not row["id"]:
-            row |= {"public": self.row_text(), "grpc": self.varying(), "id": self.row_text()}
-        return row | {name: self.row_text() for name in ("server", "address", "path", "center", "rack")}
-
-    def change(self):
-        """The tests store volumes and directories, and cause no other change."""
-        return {1: self.volume, 3: self.directory}[self.number(1)]()
-
-    def repeat(self, read):
-        found = []
-        while self.rest:
-            found.append(read(self))
-        return found
 
 
 def decode(data, layout):
     reader = Reader(data)
     found = reader.fields(layout)
     assert not reader.rest, f"{len(reader.rest)} bytes follow {layout!r}"
+    return found
+
+
+def message(name, data):
+    """Decodes a message of the .proto file. Every field is returned as a list of its values."""
+    body = re.search(rf"^message {name} {{(.*?)^}}", PROTO, re.MULTILINE | re.DOTALL)[1]
+    fields = {int(number): (kind, field) for kind, field, number in re.findall(r"(\w+) (\w+) = (\d+);", body)}
+    found, reader = {field: [] for _, field in fields.values()}, Reader(data)
+    while reader.rest:
+        tag, value = reader.varying(), reader.varying()
+        kind, field = fields[tag >> 3]
+        if tag & 7 == 0:
+            found[field].append(value)
+        elif kind in ("string", "bytes"):
+            found[field].append(reader.take(value).decode() if kind == "string" else reader.take(value))
+        elif kind[0].isupper():
+            found[field].append(message(kind, reader.take(value)))
+        else:
+            packed = Reader(reader.take(value))
+            while packed.rest:
+                found[field].append(packed.varying())
     return found
 
 
@@ -198,10 +196,10 @@ class MasterState(unittest.TestCase):
         cls.stopped, cls.killed = Directory(cls.first.directory), Directory(cls.second.directory)
 
     def test_meta(self):
-        for node, directory, schema in (self.first, self.stopped, 3), (self.second, self.killed, 2):
+        for node, directory in (self.first, self.stopped), (self.second, self.killed):
             meta = directory.meta
             self.assertEqual(set(meta), {key for name, key, _ in table("Table | Key | Value after the CRC") if name == "meta"})
-            self.assertEqual(meta["version"], {"schema": schema})
+            self.assertEqual(meta["version"], {"schema": 3})
             self.assertEqual(meta["node_id"], {"random id": self.ids[node.address]})
             self.assertEqual(str(uuid.UUID(int=meta["cluster_id"]["cluster"])), self.status["TopologyId"])
             self.assertEqual(meaning("Phase", meta["phase"]["phase"]), "member")
@@ -221,31 +219,29 @@ class MasterState(unittest.TestCase):
 
     def test_commands(self):
         commands = [entry for entry in self.stopped.entries.values() if entry["name"] == "Command"]
-        self.assertLessEqual({2, 4, 9, 10}, {command["kind"] for command in commands})
+        self.assertLessEqual({2, 4, 9, 16, 17}, {command["kind"] for command in commands})
         self.assertEqual([command["authority"] for command in commands if command["kind"] == 9], [fnv1a(f"{self.status['TopologyId']}/0")])
-        rows = [row for command in commands if command["kind"] == 10 for row in Reader(command["changes"]).repeat(Reader.change)]
-        self.assertIn((self.volume, "pics"), [(row["id"], row.get("collection")) for row in rows])
-        self.assertIn(self.server.address, [row.get("address") for row in rows])
+        changes = [change for command in commands if command["kind"] == 17 for change in message("Changes", command["changes"])["changes"]]
+        self.assertIn(([self.volume], ["pics"]), [(row["id"], row["collection"]) for change in changes for row in change["put_volume"]])
+        self.assertIn([self.server.address], [row["url"] for change in changes for row in change["put_directory"]])
 
     def test_the_snapshot_and_its_pages(self):
         snapshot = self.stopped.snapshot
         self.assertEqual(members(snapshot["masters"]), self.members)
         self.assertEqual(snapshot["term"], self.stopped.entries[snapshot["index"]]["term"])
-        state = decode(snapshot["state"][:15], "version (1), lost cluster (text), largest volume (4), next key (8)")
-        self.assertEqual(state["version"], 3)
-        self.assertGreaterEqual(state["largest volume"], self.volume)
-        reader = Reader(snapshot["state"][15:])
-        allocations = reader.fields("count (2), then for each: request (16), first (4), count (4)")["items"]
-        self.assertEqual(sum(allocation["count"] for allocation in allocations), state["largest volume"])
-        self.assertEqual(decode(reader.rest, "sets (4), joining (4), authority (8)"),
-                         {"sets": 0, "joining": 0, "authority": fnv1a(f"{self.status['TopologyId']}/0")})
+        self.assertEqual(snapshot["state"][0], 9)
+        state = message("State", snapshot["state"][1:])
+        self.assertGreaterEqual(state["max_volume_id"], [self.volume])
+        self.assertEqual([sum(allocation["count"][0] for allocation in state["allocations"])], state["max_volume_id"])
+        self.assertEqual(state["catalog_authority"], [fnv1a(f"{self.status['TopologyId']}/0")])
 
         mark = fnv1a((self.server.directory / "vol_dir.uuid").read_text())
         self.assertEqual(set(self.stopped.pages), {self.volume // 256, 2**32 + mark % 1024})
-        (directory,) = Reader(self.stopped.pages[2**32 + mark % 1024]).repeat(Reader.directory)
-        self.assertEqual((directory["mark"], directory["address"], directory["path"]), (mark, self.server.address, str(self.server.directory)))
-        volumes = {row["id"]: row for row in Reader(self.stopped.pages[self.volume // 256]).repeat(Reader.volume)}
-        self.assertEqual((volumes[self.volume]["collection"], volumes[self.volume]["replicas"]), ("pics", [(mark, 0)]))
+        (directory,) = message("Page", self.stopped.pages[2**32 + mark % 1024])["directories"]
+        self.assertEqual(directory["mark"] + directory["url"] + directory["path"], [mark, self.server.address, str(self.server.directory)])
+        volumes = {row["id"][0]: row for row in message("Page", self.stopped.pages[self.volume // 256])["volumes"]}
+        # A member's role is 0, which protobuf leaves out.
+        self.assertEqual((volumes[self.volume]["collection"], volumes[self.volume]["replicas"]), (["pics"], [{"mark": [mark], "role": []}]))
 
     def test_addresses_that_were_met_or_set_by_a_command(self):
         node = self.ids[self.first.address]

@@ -88,7 +88,7 @@ struct BackupHealth {
 extension BackupHealth {
     init(_ core: MasterCore) {
         // With -disableHttp no run can report, so every schedule would seem to have stopped.
-        let note = MasterNote.backups.bytes(in: core.replicatedState)
+        let note = core.replicatedState[.backups]
         self.init(
             all: BackupSchedules(note: core.configuration.disableHTTP ? [] : note),
             now: WallClock.seconds)

@@ -37,9 +37,6 @@ struct RuleRoutes {
             var rules = view.topology.catalog.rules
             let (old, new) = try edit(rules, parameters)
             if !isForced { try requireServers(for: new, changing: old, view.topology) }
-            if old != new {
-                try requireFormat(CatalogChange.replaceRule(old, with: new).format)
-            }
             let lost = rules.fieldsLost(toNew: new)
             guard rules.replace(old, with: new) == .applied else {
                 throw Refusal(406, "\(RuleTable.limits): remove one first", cause: .refused)
@@ -116,12 +113,4 @@ struct RuleRoutes {
         if rule.replication != nil { try require(usual, for: .replication) }
         if rule.moveTo != nil { try require(rule.moveTo, for: .moveTo) }
     }
-
-    /// Throws unless every master can read a rule; a dry run has to notice that too.
-    private func requireFormat(_ format: StateFormat) throws(Refusal) {
-        if let blocker = core.raftStatus.formatBlockers[format] {
-            throw Refusal(406, blocker, cause: .refused)
-        }
-    }
-
 }

@@ -35,7 +35,10 @@ extension RaftCommand {
             var problem = status.problem?.description
             if let log = status.log {
                 do {
-                    lines.append("  catalog   \(try StoredState(log.image).catalogSummary)")
+                    let state = try StoredState(log.image)
+                    lines += [
+                        "  format    \(state.formatLevel)", "  catalog   \(state.catalogSummary)",
+                    ]
                 } catch {
                     problem = "\(status.directory): \(error)"
                 }

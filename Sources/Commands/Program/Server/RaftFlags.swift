@@ -19,8 +19,8 @@ struct RaftFlags {
             "Raft heartbeat interval, at most a third of the election timeout. Default: 50ms.")
         holdsUpgrade = flags.isOn(
             "holdUpgrade",
-            "Keep the masters' state in its present format, so that the earlier release can be "
-                + "installed again: do not turn on the catalog, or start to use erasure coding or rules."
+            "Keep the masters' state in the format of the previous release, so that it can be "
+                + "installed again."
         )
     }
 }

@@ -42,11 +42,11 @@ package struct Catalog: Sendable, Hashable {
     /// The number of the first of the 1,024 pages into which directories are hashed.
     ///
     /// All volume pages have lower numbers.
-    private static let firstDirectoryPage: UInt64 = 1 << 32
+    static let firstDirectoryPage: UInt64 = 1 << 32
     /// The number of the page that holds all rules, and exists only in snapshots.
-    private static let rulePage: UInt64 = 1 << 33
+    static let rulePage: UInt64 = 1 << 33
     /// Like ``rulePage``, for the site record.
-    private static let sitePage = rulePage + 1
+    static let sitePage = rulePage + 1
 
     /// The catalog's id; 0 while the catalog is not enabled.
     ///
@@ -72,9 +72,8 @@ package struct Catalog: Sendable, Hashable {
     package var isEnabled: Bool { authority != 0 }
 
     package subscript(id: VolumeID) -> VolumeRow? {
-        var input = pages[Catalog.page(of: id)]?.reader(for: UInt64(id))
-        // Decoding cannot fail, because pages are validated when they are loaded.
-        return try? input?.volume()
+        guard let page = pages[Catalog.page(of: id)] else { return nil }
+        return page.position(of: UInt64(id)).map(page.volume)
     }
 
     /// Up to `limit` rows with ids from `first` on, ascending.
@@ -82,10 +81,8 @@ package struct Catalog: Sendable, Hashable {
         var rows: [VolumeRow] = []
         for number in volumePages[volumePages.position(from: Catalog.page(of: first))...] {
             guard rows.count < limit, let page = pages[number] else { break }
-            var input = page.reader(at: page.position(from: UInt64(first)))
-            while rows.count < limit, !input.isAtEnd, let row = try? input.volume() {
-                rows.append(row)
-            }
+            let positions = page.position(from: UInt64(first))..<page.keys.count
+            rows += positions.prefix(limit - rows.count).map(page.volume)
         }
         return rows
     }
@@ -93,8 +90,8 @@ package struct Catalog: Sendable, Hashable {
     /// Calls `body` for every row, ascending, without decoding all at once.
     package func forEachRow(_ body: (VolumeRow) -> Void) {
         for number in volumePages {
-            guard var input = pages[number]?.reader(at: 0) else { continue }
-            while !input.isAtEnd, let row = try? input.volume() { body(row) }
+            guard let page = pages[number] else { continue }
+            for position in page.keys.indices { body(page.volume(at: position)) }
         }
     }
 
@@ -114,7 +111,7 @@ package struct Catalog: Sendable, Hashable {
     }
 
     package func contains(_ id: VolumeID) -> Bool {
-        pages[Catalog.page(of: id)]?.reader(for: UInt64(id)) != nil
+        pages[Catalog.page(of: id)]?.position(of: UInt64(id)) != nil
     }
 
     /// Applies one change atomically.
@@ -134,10 +131,10 @@ package struct Catalog: Sendable, Hashable {
             guard let old = self[id], old.revision == revision else { return .conflict }
             store(nil, as: id, replacing: old)
         case .putDirectory(let row):
-            var out = RowWriter()
-            out.put(row)
             guard directories[row.id] != nil || directories.count < Catalog.directoryLimit,
-                set(out.bytes, for: row.id.bits, in: Catalog.page(of: row.id))
+                set(
+                    PageContents(directories: [row]).encoded, for: row.id.bits,
+                    in: Catalog.page(of: row.id))
             else { return .full }
             directories[row.id] = row
         case .dropDirectory(let id):
@@ -159,24 +156,14 @@ package struct Catalog: Sendable, Hashable {
     package mutating func enable(authority new: UInt64) {
         guard new != 0, new != authority else { return }
         authority = new
-        buckets = BucketTable()
-        volumeCount = 0
-        replicaCount = 0
-        for number in volumePages {
-            guard let old = pages[number] else { continue }
-            let page = old.rewritten { row in
-                guard row.stage == .adopting || row.stage == .established else { return false }
-                row.restartAdoption()
-                buckets.replace(nil, with: row)
-                row.revision &+= 1
-                volumeCount += 1
-                replicaCount += Catalog.weight(row)
-                return true
-            }
-            byteCount += page.bytes.count - old.bytes.count
-            pages[number] = page.keys.isEmpty ? nil : page
+        let before = self
+        before.forEachRow { old in
+            var row = old
+            row.restartAdoption()
+            row.revision &+= 1
+            let isKept = old.stage == .adopting || old.stage == .established
+            store(isKept ? row : nil, as: row.id, replacing: old, isLimited: false)
         }
-        volumePages = volumePages.filter { pages[$0] != nil }
     }
 
     /// Returns the nonzero ``authority`` for a cluster's id and recovery number.
@@ -187,11 +174,10 @@ package struct Catalog: Sendable, Hashable {
     /// Stores or removes a row without checking its revision; returns `false` if there is no room.
     @discardableResult
     private mutating func store(
-        _ row: VolumeRow?, as id: VolumeID, replacing old: VolumeRow?
+        _ row: VolumeRow?, as id: VolumeID, replacing old: VolumeRow?, isLimited: Bool = true
     ) -> Bool {
-        var out = RowWriter()
-        if let row { out.put(row) }
-        guard set(row == nil ? nil : out.bytes, for: UInt64(id), in: Catalog.page(of: id)) else {
+        let bytes = row.map { PageContents(volumes: [$0]).encoded }
+        guard set(bytes, for: UInt64(id), in: Catalog.page(of: id), isLimited: isLimited) else {
             return false
         }
         buckets.replace(old, with: row)
@@ -201,8 +187,10 @@ package struct Catalog: Sendable, Hashable {
     }
 
     @discardableResult
-    private mutating func set(_ row: [UInt8]?, for key: UInt64, in number: UInt64) -> Bool {
-        let room = Catalog.byteLimit - byteCount
+    private mutating func set(
+        _ row: [UInt8]?, for key: UInt64, in number: UInt64, isLimited: Bool = true
+    ) -> Bool {
+        let room = isLimited ? max(0, Catalog.byteLimit - byteCount) : .max
         let growth = pages.change(number) { $0.set(row, for: key, room: room) }
         byteCount += growth ?? 0
         let isEmpty = pages[number]?.keys.isEmpty == true
@@ -230,58 +218,34 @@ extension Catalog {
     /// The encoded pages by number, for a Raft snapshot; the bytes of rows are shared, not copied.
     package var encodedPages: [UInt64: [UInt8]] {
         var encoded = pages.bytes
-        var out = RowWriter()
-        for rule in rules.all { out.put(rule) }
-        if !rules.isEmpty { encoded[Catalog.rulePage] = out.bytes }
-        if site != SiteRecord() {
-            out = RowWriter()
-            out.put(site)
-            encoded[Catalog.sitePage] = out.bytes
-        }
+        if !rules.isEmpty { encoded[Catalog.rulePage] = PageContents(rules: rules.all).encoded }
+        if site != SiteRecord() { encoded[Catalog.sitePage] = PageContents(site: site).encoded }
         return encoded
     }
 
-    /// Restores a catalog from ``encodedPages``.
-    init(authority: UInt64, pages encoded: [UInt64: [UInt8]]) throws(MasterCodingError) {
+    /// Restores a catalog from the pages of a snapshot, which `decode` reads by their numbers.
+    init(
+        authority: UInt64, pages encoded: [UInt64: [UInt8]],
+        decode: (UInt64, [UInt8]) throws(MasterCodingError) -> PageContents
+    ) throws(MasterCodingError) {
         self.authority = authority
-        var input = RowReader(encoded[Catalog.rulePage] ?? [])
-        while !input.isAtEnd {
-            let rule = try input.rule()
-            guard rules.replace(CollectionRule(name: rule.name.text), with: rule) == .applied else {
-                throw .invalidRow(at: input.position)
+        guard isEnabled || encoded.isEmpty else { throw .contradictory }
+        for (number, bytes) in encoded.sorted(by: { $0.key < $1.key }) {
+            let contents = try decode(number, bytes)
+            for row in contents.volumes {
+                guard Catalog.page(of: row.id) == number, !contains(row.id),
+                    store(row, as: row.id, replacing: nil, isLimited: false)
+                else { throw .invalid(field: "row of volume \(row.id)") }
             }
-        }
-        if let bytes = encoded[Catalog.sitePage] {
-            input = RowReader(bytes)
-            site = try input.site()
-            guard input.isAtEnd else { throw .invalidRow(at: input.position) }
-        }
-        for (number, bytes) in encoded
-        where number != Catalog.rulePage && number != Catalog.sitePage {
-            let page = try RowPage(decoding: bytes) { (input) throws(MasterCodingError) in
-                try index(&input, inPage: number)
+            for row in contents.directories {
+                guard Catalog.page(of: row.id) == number, apply(.putDirectory(row)) == .applied
+                else { throw .invalid(field: "row of a directory") }
             }
-            pages[number] = page
-            byteCount += bytes.count
+            for rule in contents.rules {
+                guard rules.replace(CollectionRule(name: rule.name.text), with: rule) == .applied
+                else { throw .invalid(field: "rule") }
+            }
+            site = contents.site ?? site
         }
-        volumePages = encoded.keys.filter { $0 < Catalog.firstDirectoryPage }.sorted()
-    }
-
-    /// Decodes the next row of a page, adds it to the counters or directories, and returns its key.
-    private mutating func index(
-        _ input: inout RowReader, inPage number: UInt64
-    ) throws(MasterCodingError) -> UInt64 {
-        guard number < Catalog.firstDirectoryPage else {
-            let row = try input.directory()
-            guard Catalog.page(of: row.id) == number else { throw .invalidRow(at: input.position) }
-            directories[row.id] = row
-            return row.id.bits
-        }
-        let row = try input.volume()
-        guard Catalog.page(of: row.id) == number else { throw .invalidRow(at: input.position) }
-        volumeCount += 1
-        replicaCount += Catalog.weight(row)
-        buckets.replace(nil, with: row)
-        return UInt64(row.id)
     }
 }

@@ -23,8 +23,10 @@ package struct DirectoryRow: Sendable, Hashable {
     package var replacedAt: UInt64?
     /// The volumes of which the directory has shards in SeaweedFS's format.
     ///
-    /// These volumes have no row until they are converted, because release 0.2 could not read one.
+    /// These volumes have no row until they are converted, because they have no replica to list.
     package var unconvertedVolumes: [VolumeID] = []
+    /// The stored fields of a later release, which are written back as they are.
+    var unknownFields: [UInt8] = []
 
     package init(name: String, serverID: String, url: String) {
         id = DirectoryID(name)

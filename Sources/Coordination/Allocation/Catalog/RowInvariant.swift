@@ -3,8 +3,8 @@ import ReplicaControl
 
 /// A rule that every change of a ``VolumeRow`` keeps.
 ///
-/// The leader checks a change before it proposes it. ``Catalog/apply(_:)`` must not, because the
-/// log entries of earlier releases have to replay.
+/// The leader checks a change before it proposes it. ``Catalog/apply(_:)`` must not, because
+/// entries from before a rule existed have to replay.
 package enum RowInvariant: String, Sendable, CaseIterable {
     case epochsRise = "epochs never fall"
     case stagesFollow = "stages follow the life cycle"

@@ -1,4 +1,5 @@
 import Model
+import WireMessages
 
 /// A page of encoded catalog rows, sorted by key (a volume id or directory id).
 ///
@@ -12,54 +13,30 @@ struct RowPage: Sendable, Hashable {
     /// The byte offset of each row.
     private var starts: [UInt32] = []
 
-    init() {}
-
-    /// Creates a page from its encoded bytes; `readRow` consumes one row and returns its key.
-    init(
-        decoding bytes: [UInt8],
-        readRow: (inout RowReader) throws(MasterCodingError) -> UInt64
-    ) throws(MasterCodingError) {
-        guard (1...RowPage.byteLimit).contains(bytes.count) else { throw .invalidRow(at: 0) }
-        self.bytes = bytes
-        var input = RowReader(bytes)
-        while !input.isAtEnd {
-            let start = input.position
-            let key = try readRow(&input)
-            if let last = keys.last, last >= key { throw .invalidRow(at: start) }
-            keys.append(key)
-            starts.append(UInt32(start))
-        }
-    }
-
     /// Returns the position of the first row whose key is at least `key`.
     func position(from key: UInt64) -> Int { keys.position(from: key) }
 
-    /// Returns a copy with `change` applied to each volume row, dropping rows where it returns
-    /// `false`.
-    func rewritten(_ change: (inout VolumeRow) -> Bool) -> RowPage {
-        var page = RowPage()
-        var input = reader(at: 0)
-        var out = RowWriter()
-        while !input.isAtEnd, var row = try? input.volume() {
-            guard change(&row) else { continue }
-            page.keys.append(UInt64(row.id))
-            page.starts.append(UInt32(out.bytes.count))
-            out.put(row)
-        }
-        page.bytes = out.bytes
-        return page
-    }
-
-    func reader(at position: Int) -> RowReader { RowReader(bytes, at: start(position)) }
-
-    /// Returns a reader at the start of the row with this key, or `nil` if there is no such row.
-    func reader(for key: UInt64) -> RowReader? {
+    /// Returns the position of the row with this key, or `nil` if there is no such row.
+    func position(of key: UInt64) -> Int? {
         // A volume page usually holds 256 consecutive ids, so try the key's low byte as the
         // position first. A binary search costs a cache miss per step.
         let guess = Int(truncatingIfNeeded: key & 0xFF)
-        if guess < keys.count, keys[guess] == key { return reader(at: guess) }
+        if guess < keys.count, keys[guess] == key { return guess }
         let position = position(from: key)
-        return position < keys.count && keys[position] == key ? reader(at: position) : nil
+        return position < keys.count && keys[position] == key ? position : nil
+    }
+
+    /// Decodes one row of a page of volumes.
+    func volume(at position: Int) -> VolumeRow {
+        // The row's message follows one byte with the field's number, and a varint with its length.
+        var first = start(position) + 1
+        while bytes[first] >= 0x80 { first += 1 }
+        do throws(MasterCodingError) {
+            return try VolumeRow(
+                Stored_Volume(stored: Array(bytes[first + 1..<start(position + 1)])))
+        } catch {
+            preconditionFailure("the catalog holds a row that it cannot decode: \(error)")
+        }
     }
 
     /// Stores a row, or removes it if `row` is `nil`.

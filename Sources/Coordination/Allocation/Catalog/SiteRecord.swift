@@ -23,22 +23,4 @@ package struct SiteRecord: Sendable, Hashable {
     package var awaitsResolution: Bool {
         state.role == .primary && !isPlanned && syncedAt < promotedAt
     }
-
-    /// The stored form: five numbers, followed by the words of the state.
-    var words: [UInt64] {
-        [syncedAt, baselineAt, promotedAt, isPlanned ? 1 : 0, maxLagSeconds] + state.words
-    }
-
-    /// Decodes the result of ``words``, and returns `nil` if it is malformed.
-    init?(words: [UInt64]) {
-        guard words.count >= 5, let state = SiteState(words: Array(words[5...])) else { return nil }
-        let plannedFlag = words[3]
-        guard plannedFlag < 2 else { return nil }
-        self.state = state
-        syncedAt = words[0]
-        baselineAt = words[1]
-        promotedAt = words[2]
-        isPlanned = plannedFlag == 1
-        maxLagSeconds = words[4]
-    }
 }

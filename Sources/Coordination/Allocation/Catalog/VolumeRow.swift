@@ -77,6 +77,8 @@ package struct VolumeRow: Sendable, Hashable {
     ///
     /// Like the roles of former members, it is evidence only while a member vouches.
     package var resumption: Resumption?
+    /// The stored fields of a later release, which are written back as they are.
+    var unknownFields: [UInt8] = []
 
     /// Creates a row in any state, as it is stored.
     package init(

@@ -84,7 +84,6 @@ struct EncodingPlanner<Map: ClusterMap> {
     /// Plans to write new shards from a full replica, which is first moved to a site with room if
     /// necessary.
     private func encodeAnew(_ ratio: ShardRatio, _ domain: FailureDomain?) throws(Obstacle) -> Job {
-        try preconditions.require(.erasureCoding)
         let members = try sources()
         let rewrites = RewritePlanner(planner: planner, set: set, isTemporary: true)
         var (site, layout) = try findRoom(for: ratio, domain, from: members, rewrites)
@@ -243,7 +242,6 @@ struct EncodingPlanner<Map: ClusterMap> {
             throw Obstacle(.notFound, "volume \(set.id) has no unlisted shards")
         }
         // Only the replicas' reports show that none of them reads from these shards.
-        try preconditions.require(.erasureCoding)
         try preconditions.requireWarmLeader()
         if set.isLive {
             try preconditions.requireAllMembers()

@@ -123,7 +123,6 @@ struct ExtractionPlanner<Map: ClusterMap> {
 
     /// Plans to turn SeaweedFS's shards into a plain volume.
     func conversion(force: Bool) throws(Obstacle) -> Job {
-        try preconditions.require(.erasureCoding)
         try requireCurrentHolders()
         let present = holders.filter { !$0.server.isSilent }
         let count = presentShards
@@ -152,7 +151,6 @@ struct ExtractionPlanner<Map: ClusterMap> {
 
     /// Plans to restore the content that a volume had when it was encoded.
     func salvage(force: Bool) throws(Obstacle) -> Job {
-        try preconditions.require(.erasureCoding)
         try preconditions.requireWarmLeader()
         if let url = set.replicas.lazy.compactMap(\.observed).first?.server.url {
             throw Obstacle(

@@ -10,8 +10,7 @@ package typealias ServerKey = Int
 /// A server that has announced its stop counts as disconnected.
 package protocol ClusterMap {
     var catalog: Catalog { get }
-    /// The replicated state outside the catalog: the active drains, and the members of repaired
-    /// volumes in the format that predates the catalog.
+    /// The members of repaired volumes, as they were recorded before the catalog existed.
     var legacyMembership: LegacyMembership { get }
     /// The ``DrainKey`` keys of all active drains.
     var drains: [DirectoryID] { get }
@@ -56,8 +55,6 @@ package protocol ClusterMap {
     func unconvertedHolders(of id: VolumeID) -> [UnconvertedHolder]
     /// Returns the rows that the catalog should have for a server's directories.
     func directoryRows(of server: ConnectedServer) -> [DirectoryRow]
-    /// Why the masters cannot write some formats yet.
-    var formatBlockers: [StateFormat: String] { get }
 }
 
 /// An immutable description of a connected volume server.
@@ -250,8 +247,6 @@ extension ClusterMap {
         let members = row.members.compactMap { catalog.directories[$0] }.filter { $0.grpcPort > 0 }
         return members.count == row.members.count ? members.sorted { $0.url < $1.url } : nil
     }
-
-    package var drains: [DirectoryID] { legacyMembership.members[LegacyMembership.drained] ?? [] }
 
     /// Whether a whole server is being drained.
     package func isDrained(_ server: ConnectedServer) -> Bool {

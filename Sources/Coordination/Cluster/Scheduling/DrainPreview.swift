@@ -64,7 +64,6 @@ struct DrainPreview<Base: ClusterMap>: ClusterMap {
     // MARK: Unchanged
 
     var volumeIDs: [VolumeID] { base.volumeIDs }
-    var formatBlockers: [StateFormat: String] { base.formatBlockers }
     var catalog: Catalog { base.catalog }
     var legacyMembership: LegacyMembership { base.legacyMembership }
     var acceptedVolumeID: VolumeID { base.acceptedVolumeID }

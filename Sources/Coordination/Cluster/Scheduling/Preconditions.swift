@@ -104,11 +104,6 @@ struct Preconditions<Map: ClusterMap> {
         }
     }
 
-    /// Throws unless every master can store `format`.
-    func require(_ format: StateFormat) throws(Obstacle) {
-        if let blocker = map.formatBlockers[format] { throw Obstacle(.refused, blocker) }
-    }
-
     /// Throws unless a base can be read, for a job that needs all of its data.
     func requireReadable(_ base: Base) throws(Obstacle) {
         if let shards = base.shards {

@@ -65,7 +65,7 @@ package final class SiteMemory: Sendable {
     /// The volumes that are being deleted because the primary has deleted them, which is no loss.
     private let dropping = Mutex<Set<VolumeID>>([])
     private let lastProfile = Mutex<(sources: ProfileSources, profile: SiteProfile)?>(nil)
-    private let lastNote = Mutex((words: [DirectoryID](), note: SiteNote()))
+    private let lastNote = Mutex((bytes: [UInt8](), note: SiteNote()))
     /// The catalog as of the last question, and the log of its changed rows.
     private let rows: Mutex<(catalog: Catalog, log: ChangeLog)>
 
@@ -199,11 +199,11 @@ package final class SiteMemory: Sendable {
 
     /// Returns the note in `state`, which is decoded again only after a change.
     package func note(in state: MasterState, decode: ([UInt8]) -> SiteNote) -> SiteNote {
-        let words = MasterNote.site.words(in: state)
+        let bytes = state[.site]
         let last = lastNote.withLock { $0 }
-        if last.words == words { return last.note }
-        let note = decode(MasterNote.site.bytes(in: state))
-        lastNote.withLock { $0 = (words, note) }
+        if last.bytes == bytes { return last.note }
+        let note = decode(bytes)
+        lastNote.withLock { $0 = (bytes, note) }
         return note
     }
 

@@ -15,7 +15,6 @@ struct TierPlanner<Map: ClusterMap> {
     /// Returns the job, or throws if the volume cannot be tiered now.
     func tier() throws(Obstacle) -> Job {
         guard !set.isTiered else { return try completion() }
-        try preconditions.require(.tiers)
         let members = try EncodingPlanner(planner: planner, set: set).sources()
         try requireStore()
         // Tiering is the way out of full disks, so without room the garbage is uploaded too.

@@ -31,6 +31,10 @@ extension Hello {
         for node in met.prefix(PeerList.limit) { out.put(node) }
         out.put(genesis?.encoded ?? [])
         out.put(removedYouAt ?? 0)
+        if let support {
+            out.put(support.level)
+            out.put(support.holdsUpgrade)
+        }
         return out.bytes
     }
 
@@ -65,7 +69,10 @@ extension Hello {
         if !genesis.isEmpty { self.genesis = try Genesis(decoding: genesis) }
         let removed: LogIndex = try input.integer()
         removedYouAt = removed == 0 ? nil : removed
-        try input.end()
+        // Whatever follows these fields belongs to a later release.
+        if !input.isAtEnd {
+            support = FormatSupport(level: try input.integer(), holdsUpgrade: try input.bool())
+        }
         guard node != 0 else { throw input.invalid("node", "0") }
     }
 

@@ -57,6 +57,11 @@ public struct Hello: Sendable, Hashable {
     public var genesis: Genesis?
     /// The log index at which this message's recipient was removed from the cluster, if known.
     public var removedYouAt: LogIndex?
+    /// The formats that the sender reads, or `nil` if it has left them out; see ``MarkedBootID``.
+    public var support: FormatSupport?
+
+    /// The formats that the sender reads, however it has announced them.
+    public var formats: FormatSupport { support ?? MarkedBootID.support(in: boot) }
 
     /// Creates a handshake without cluster or peer information.
     public init(node: NodeID, boot: UInt64, phase: Phase, advertise: String) {

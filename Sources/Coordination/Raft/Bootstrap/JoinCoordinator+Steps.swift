@@ -93,7 +93,7 @@ extension JoinCoordinator {
             if job.kind == .join, hello.boot != job.boot {
                 return .duplicate(address: job.address)
             }
-            guard FormatSupport(boot: hello.boot).level >= formatLevel else {
+            guard hello.formats.level >= formatLevel else {
                 return .refused(
                     reason: "\(job.address) runs an earlier release, which cannot read this "
                         + "cluster's state; install the release of the other masters there")

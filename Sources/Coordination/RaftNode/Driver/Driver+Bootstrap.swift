@@ -173,7 +173,7 @@ extension Driver {
         }
         if current.leader != leaderBoot?.node {
             leaderBoot = current.leader.flatMap { leader in
-                transport.boot(of: leader).map { (leader, $0) }
+                transport.hello(of: leader).map { (leader, $0.boot) }
             }
         }
     }

@@ -92,6 +92,7 @@ extension Driver {
             hello, address: connection.dialed, connection: connection.ends, now: time)
         if hello.node == node, hello.boot == boot { return connection.close() }
         guard before == nil else { return }
+        reportIfTooOld(hello)
         // The boot id changes at every start, so a new one means that the leader has restarted and
         // is no longer leading.
         if status?.leader == hello.node, let lead = leaderBoot, lead.node == hello.node,
@@ -113,7 +114,7 @@ extension Driver {
     private func take(_ message: Message, from connection: PeerConnection, _ time: Milliseconds) {
         guard core != nil, stopped == nil, let hello = transport.hello(of: connection),
             let identity = bootstrap?.identity, hello.identity == identity,
-            message.from == hello.node, message.to == node
+            message.from == hello.node, message.to == node, !isTooOld(hello)
         else { return }
         if case .heartbeat = message.body {
             // The reply to the first copy has gone out on every connection.

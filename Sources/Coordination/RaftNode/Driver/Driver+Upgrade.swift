@@ -1,27 +1,35 @@
+import Log
 import Raft
 
 extension Driver {
-    /// Returns a message for each master that blocks a format level, for the levels not yet in use.
+    /// Returns a message for each master that keeps the state from its newest format.
     ///
-    /// A disconnected master always blocks the upgrade, because that master may come back with an
-    /// earlier release.
-    func upgradeBlockers(_ status: RaftStatus) -> [UInt8: [String]] {
-        var blockers: [UInt8: [String]] = [:]
-        for level in (0...State.newestFormatLevel).drop(while: { $0 <= state.formatLevel }) {
-            for member in status.membership.members {
-                guard let reason = obstacle(of: member.id, to: level) else { continue }
-                blockers[level, default: []].append("master \(member.address) \(reason)")
-            }
+    /// A disconnected master always does, because it may come back with the previous release.
+    func upgradeBlockers(_ status: RaftStatus) -> [String] {
+        guard state.formatLevel < support.level else { return [] }
+        return status.membership.members.compactMap { member in
+            obstacle(of: member.id).map { "master \(member.address) \($0)" }
         }
-        return blockers
     }
 
-    private func obstacle(of member: NodeID, to level: UInt8) -> String? {
-        let process = member == node ? boot : transport.boot(of: member)
-        guard let support = process.map(FormatSupport.init(boot:)) else {
+    private func obstacle(of member: NodeID) -> String? {
+        guard let formats = member == node ? support : transport.hello(of: member)?.formats else {
             return "is unreachable, so its release is unknown"
         }
-        if support.level < level { return "runs an earlier release" }
-        return support.holdsUpgrade ? "was started with -holdUpgrade" : nil
+        if formats.level < support.level { return "runs an earlier release" }
+        return formats.holdsUpgrade ? "was started with -holdUpgrade" : nil
+    }
+
+    /// Returns whether a master cannot read even the oldest format that this one writes.
+    ///
+    /// Its messages are then ignored. Closing the connection would only make it dial again at once.
+    func isTooOld(_ hello: Hello) -> Bool { hello.formats.level < State.oldestFormatLevel }
+
+    func reportIfTooOld(_ hello: Hello) {
+        guard isTooOld(hello) else { return }
+        logger.error(
+            "a master is ignored, because its release is too old to run beside this one: stop all "
+                + "servers, install this release on each, and start them again",
+            metadata: ["master": "\(hello.advertise)"])
     }
 }

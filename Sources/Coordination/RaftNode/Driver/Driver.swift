@@ -79,6 +79,7 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
     let node: NodeID
     /// The boot id, which distinguishes this process from others with the same node id.
     let boot: UInt64
+    let support: FormatSupport
     let admits: @Sendable (String) -> Bool
     let isUntouched: (@Sendable (State) -> Bool)?
     let inbox = Inbox<Event>()
@@ -166,15 +167,15 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
         self.admits = admits
         self.isUntouched = isUntouched
         node = storage.log.nodeID
-        boot = FormatSupport(level: State.newestFormatLevel, holdsUpgrade: settings.holdsUpgrade)
-            .boot(random: .random(in: 0 ... .max))
+        support = FormatSupport(level: State.newestFormatLevel, holdsUpgrade: settings.holdsUpgrade)
+        boot = MarkedBootID.make(support, random: .random(in: 0 ... .max))
         joinCoordinator = JoinCoordinator(node: node)
         shared = Mutex(Shared(leadership: Leadership(node: node), state: State()))
     }
 
     private func makeTransport() -> Transport {
         Transport(
-            loop: loop, stallLimit: settings.stallLimit, logger: logger,
+            loop: loop, stallLimit: settings.stallLimit, support: support, logger: logger,
             actions: Transport.Actions(
                 deliver: { [weak self] in self?.deliver($0, $1) },
                 post: { [weak self] body in self?.post(.call { body($0.transport) }) },

@@ -63,6 +63,8 @@ final class Transport {
     let loop: Loop
     /// How long sent data may remain unacknowledged before a connection is closed.
     let stallLimit: Milliseconds
+    /// The formats that this node reads, for its handshakes.
+    private let support: FormatSupport
     /// The upper bound of the reconnect backoff.
     var redialLimit: Milliseconds = 1000
     let logger: Logger
@@ -73,7 +75,11 @@ final class Transport {
     private var dials: [Dial] = []
     private var isClosed = false
 
-    init(loop: Loop, stallLimit: Milliseconds, logger: Logger, actions: Actions) {
+    init(
+        loop: Loop, stallLimit: Milliseconds, support: FormatSupport, logger: Logger,
+        actions: Actions
+    ) {
+        self.support = support
         self.loop = loop
         self.stallLimit = stallLimit
         self.logger = logger
@@ -124,7 +130,9 @@ final class Transport {
     }
 
     private func greet(_ greeting: (_ node: NodeID?, _ dialedAs: String) -> Hello, at index: Int) {
-        let hello = greeting(links[index].hello?.node, links[index].connection.dialed ?? "")
+        let peer = links[index].hello
+        var hello = greeting(peer?.node, links[index].connection.dialed ?? "")
+        if let peer, peer.formats.level >= MarkedBootID.levelWithField { hello.support = support }
         guard hello.isNew(since: links[index].said) else { return }
         links[index].said = hello
         write(Frame(kind: .hello, payload: hello.encoded), at: index)
@@ -204,8 +212,8 @@ final class Transport {
         links.first { $0.connection.dialed == address }?.hello?.node
     }
 
-    /// Returns the random per-process id (`Hello.boot`) of a connected node.
-    func boot(of node: NodeID) -> UInt64? { route(to: node).flatMap { links[$0].hello?.boot } }
+    /// Returns the latest handshake of a connected node.
+    func hello(of node: NodeID) -> Hello? { route(to: node).flatMap { links[$0].hello } }
 
     func hello(of connection: PeerConnection) -> Hello? {
         links.first { $0.connection === connection }?.hello

@@ -75,7 +75,7 @@ struct Frame: Sendable, Hashable {
         case adminResponse = 9
         /// A `Goodbye`, with the reason for closing the connection.
         case goodbye = 10
-        /// A `SnapshotPart`, which release 0.1 does not support.
+        /// A `SnapshotPart`.
         case snapshotPart = 11
     }
 

@@ -17,7 +17,8 @@ package struct SiteState: Sendable, Hashable, Codable {
 
         package var servesClients: Bool { self == .none || self == .primary }
 
-        fileprivate var number: UInt64 { UInt64(Role.allCases.firstIndex(of: self) ?? 0) }
+        /// The number that stands for the role in messages.
+        package var number: UInt64 { UInt64(Role.allCases.firstIndex(of: self) ?? 0) }
     }
 
     /// The base-2 logarithm of the number of file keys in a band.
