@@ -1,3 +1,4 @@
+package import Access
 import Cluster
 import Model
 package import Pages
@@ -12,11 +13,11 @@ package struct FailedCreation: Sendable {
     let reason: String
 
     /// Returns the issue until the cluster has a volume, or the server has connected anew.
-    package func issues(in topology: Topology) -> [HealthIssue] {
+    package func issues(in topology: Topology, _ policy: AccessPolicy) -> [HealthIssue] {
         guard topology.volumes.isEmpty, let node = topology.servers[server],
             node.link.connection == link.connection
         else { return [] }
-        let isElsewhere = HostPort.isOnlyHere(node.url) && !HostPort.isLoopback(link.host)
+        let isElsewhere = HostPort.isOnlyHere(node.url) && policy.isElsewhere(link.host)
         return [
             HealthIssue(
                 .unwritable, "The first volume could not be created", reasons: [reason],

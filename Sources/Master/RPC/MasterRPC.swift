@@ -47,10 +47,9 @@ struct MasterRPC: RPCService {
             core.mayJoin(context.caller)
         {
             core.serverContacts.wrappingAdd(1, ordering: .relaxed)
-            if HostPort.isOnlyHere(core.advertised), case let address = context.caller.address,
-                !HostPort.isLoopback(address), !core.policy.isOwn(address)
+            if HostPort.isOnlyHere(core.advertised), core.policy.isElsewhere(context.caller.address)
             {
-                core.misdirectedServers.note(address)
+                core.misdirectedServers.note(context.caller.address)
             }
         }
         return .with {

@@ -10,8 +10,7 @@ import ReplicaControl
 enum ClosedServers {
     static func issues(in topology: Topology, _ policy: AccessPolicy) -> [HealthIssue] {
         let closed = topology.sortedServers.filter {
-            $0.condition.security.takesOnlyLocalUploads && !$0.link.host.isEmpty
-                && !HostPort.isLoopback($0.link.host) && !policy.isOwn($0.link.host)
+            $0.condition.security.takesOnlyLocalUploads && policy.isElsewhere($0.link.host)
         }
         guard !closed.isEmpty else { return [] }
         return [

@@ -1,3 +1,4 @@
+import Model
 import Platform
 public import Sockets
 
@@ -128,5 +129,10 @@ public struct AccessPolicy: Sendable {
     public func isOwn(_ address: String) -> Bool {
         address == "127.0.0.1" || address == "::1" || (address == ownAddress && !address.isEmpty)
             || InterfaceAddresses.contains(address)
+    }
+
+    /// Returns whether a caller with this address, which is empty if unknown, is on another machine.
+    package func isElsewhere(_ address: String) -> Bool {
+        !address.isEmpty && !HostPort.isLoopback(address) && !isOwn(address)
     }
 }

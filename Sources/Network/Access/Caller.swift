@@ -2,7 +2,7 @@ public import Sockets
 
 /// The identity of a request's sender.
 public struct Caller: Sendable, Hashable {
-    /// Why an HTTP request may come from somebody else than the owner of its address.
+    /// Why an HTTP request may come from a client other than the machine at its address.
     package enum Doubt: Sendable, Hashable {
         /// A proxy that is not trusted has forwarded the request.
         case proxy

@@ -129,7 +129,7 @@ struct HealthIssues {
         let first =
             disks + silentMasters(view.masters)
             + (leader.view.topology.servers.isEmpty ? [noServer(leader.view)] : [])
-            + (leader.view.failedCreation?.issues(in: leader.view.topology) ?? [])
+            + (leader.view.failedCreation?.issues(in: leader.view.topology, core.policy) ?? [])
         var unplaced = leader.view.unplacedUploads.issues(
             in: leader.view.topology, now: leader.view.conditions.now)
         if unplaced.isEmpty {
