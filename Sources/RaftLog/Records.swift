@@ -1,3 +1,5 @@
+import Model
+import Platform
 public import Raft
 
 /// A master's persisted bootstrap state.
@@ -58,6 +60,15 @@ public struct AdvertiseRecord: Sendable, Hashable {
         self.version = version
         self.date = date
         self.source = source
+    }
+
+    /// Returns the host that a master without `-ip` uses instead of this one, or `nil` to keep it.
+    ///
+    /// A master that listens on every address replaces one that it had detected, and that the
+    /// machine has lost.
+    package func replacementHost(listeningOn bind: String) -> String? {
+        guard source == .guess, HostPort.isUnspecified(bind) else { return nil }
+        return HostPort(address).flatMap { OwnAddresses.replacement(for: $0.host) }
     }
 }
 

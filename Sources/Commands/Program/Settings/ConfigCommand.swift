@@ -96,8 +96,7 @@ private struct ShownSettings: Runnable {
         guard task.process.ip == nil, let directory = try task.masterDirectory(),
             let record = try? RaftOffline.observe(directory + "/raft").log?.advertise,
             let host = HostPort(record.address)?.host,
-            // A master replaces an address that it had detected, and that the machine has lost.
-            record.source != .guess || OwnAddresses.replacement(for: host) == nil
+            record.replacementHost(listeningOn: task.process.bind ?? "0.0.0.0") == nil
         else { return nil }
         // The volume server of `weed server` does not use the stored address.
         return (

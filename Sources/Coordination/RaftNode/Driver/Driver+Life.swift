@@ -71,9 +71,8 @@ extension Driver {
                 address: HostPort(host: commanded.host, port: port).description,
                 source: .readdressed(date: Day.text(recorded.date)))
         }
-        if !configuration.advertiseIsExplicit, let recorded, recorded.source == .guess,
-            let old = HostPort(recorded.address)?.host, HostPort.isUnspecified(host),
-            let new = OwnAddresses.replacement(for: old)
+        if !configuration.advertiseIsExplicit,
+            let new = recorded?.replacementHost(listeningOn: host)
         {
             return Advertise(
                 address: HostPort(host: new, port: port).description, source: .guessedAnew)
