@@ -92,7 +92,7 @@ struct BootstrapAddressTests {
         visit.dialedAs = "public:1"
         subject.hear(visit, at: nil, Sample.remote)
         #expect(subject.bootstrap.dialTargets.contains("public:1"))
-        subject.fail("public:1", "timed out")
+        subject.fail("public:1", .other("timed out"))
         #expect(!subject.bootstrap.dialTargets.contains("public:1"))
         #expect(subject.bootstrap.hello(to: nil, dialedAs: "").met == [1])
         // but not "localhost" of another machine

@@ -113,7 +113,7 @@ struct BootstrapForeignTests {
 
     @Test func noRecoveryIsSuggestedWhileNamesDoNotResolve() {
         var subject = Subject(memberOf: [1, 2, 3])
-        subject.fail("b:2", Bootstrap.lookupFailure + "no such host")
+        subject.fail("b:2", .lookup("no such host"))
         #expect(subject.waiting.first?.hasSuffix("check DNS, network and firewalls") == true)
     }
 }

@@ -116,7 +116,7 @@ struct BootstrapRestartTests {
         subject.fail("b:2")
         subject.hear(Sample.member(3, of: [1, 2, 3]), at: "c:3")
         #expect(subject.waiting == ["no leader yet: 2/3 reachable"])
-        subject.fail("c:3", "timed out")
+        subject.fail("c:3", .other("timed out"))
         #expect(
             subject.waiting == [
                 "no quorum: 1/3 reachable (b:2: refused, c:3: timed out). Start them, and check DNS, "

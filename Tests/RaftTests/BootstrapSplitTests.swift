@@ -22,7 +22,7 @@ struct BootstrapSplitTests {
             subject.hear(Sample.hello(2, .blank, met: met), at: address)
         }
         #expect(subject.pledge == nil)
-        subject.fail("10.1.0.2:2", "timed out")
+        subject.fail("10.1.0.2:2", .other("timed out"))
         #expect((subject.pledge == nil) == isGroup)
     }
 

@@ -164,7 +164,7 @@ struct BootstrapBlankTests {
         #expect(subject.waiting == [text])
         #expect(subject.texts.filter { $0 == text }.count == 3)
         // One that answers is no reason for a second cluster.
-        subject.fail("b:2", Bootstrap.saying + "you are unknown")
+        subject.fail("b:2", .rejected("you are unknown"))
         #expect(
             subject.waiting == ["b:2 rejects this master; retrying; remote error: you are unknown"])
     }

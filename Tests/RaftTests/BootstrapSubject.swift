@@ -104,7 +104,7 @@ struct Subject {
         drain()
     }
 
-    mutating func fail(_ address: String, _ reason: String = "refused") {
+    mutating func fail(_ address: String, _ reason: ContactFailure = .refused) {
         bootstrap.unreachable(address, reason: reason, now: now)
         drain()
     }

@@ -108,7 +108,7 @@ extension MeetingPlace {
             node.redials.removeAll { $0.address == address }
             let next = elapsed + random(pause / 2...pause)
             node.redials.append(Redial(address: address, at: next, pause: pause))
-            node.bootstrap?.unreachable(address, reason: "refused", now: time(of: node))
+            node.bootstrap?.unreachable(address, reason: .refused, now: time(of: node))
             drain(node)
         }
     }
@@ -125,7 +125,7 @@ extension MeetingPlace {
         after(random(1...5)) { [self] in
             if from.boot == fromBoot {
                 from.bootstrap?.unreachable(
-                    link.address, reason: "disconnected", now: time(of: from))
+                    link.address, reason: .other("disconnected"), now: time(of: from))
                 drain(from)
             }
             if to.boot == toBoot {

@@ -43,9 +43,7 @@ extension Bootstrap {
     }
 
     /// Records that dialing `address` failed or that the connection to it closed.
-    ///
-    /// `reason` is, for example, "refused", "timed out", "no such host" or "disconnected".
-    public mutating func unreachable(_ address: String, reason: String, now: Milliseconds) {
+    public mutating func unreachable(_ address: String, reason: ContactFailure, now: Milliseconds) {
         for position in contacts.indices where contacts[position].address == address {
             contacts[position].hello = nil
             contacts[position].failure = reason

@@ -1,13 +1,6 @@
 // Builds the status messages ("lines") for each `Phase` of bootstrap. A blank node belongs to no
 // cluster yet, and a pledged node has durably agreed to found one.
 extension Bootstrap {
-    /// The prefix of a connection failure whose reason came from the peer.
-    public static let saying = "remote error: "
-    /// The prefix of a connection failure caused by a failed DNS lookup.
-    public static let lookupFailure = "name lookup: "
-    /// The connection failure for an address where no process listens.
-    public static let refusal = "refused"
-
     /// Returns the status messages that explain why this node is waiting or needs attention.
     func currentLines(_ now: Milliseconds) -> [RepeatedLogLine] {
         switch phase {
@@ -34,7 +27,7 @@ extension Bootstrap {
     /// The status message of a blank node about the remembered masters that are not in `-peers`.
     private var rememberedLines: [RepeatedLogLine] {
         let places = rememberedTargets.compactMap { contact(at: $0) }.filter { !$0.isListed }.map {
-            let reason = $0.hello == nil ? $0.failure : "not a current member"
+            let reason = $0.hello == nil ? $0.failure?.description : "not a current member"
             return "\($0.address) (\(reason ?? "no response yet"))"
         }
         guard !places.isEmpty, let refusal = settings.foundingRefusal else { return [] }
@@ -57,7 +50,7 @@ extension Bootstrap {
         let listed = contacts.filter { $0.isListed && !expanded.contains($0.address) }
         let missing = missingPeers.filter { !expanded.contains($0.address) }
         if !missing.isEmpty {
-            let names = missing.map { "\($0.address) (\($0.failure ?? "no response yet"))" }
+            let names = missing.map { "\($0.address) (\($0.failureText))" }
             return [
                 RepeatedLogLine(
                     subject: "forming",
@@ -130,9 +123,9 @@ extension Bootstrap {
                     lines.append(RepeatedLogLine(subject: subject, text: text))
                 }
             } else {
-                let reason = contact.failure ?? "no response yet"
+                let reason = contact.failureText
                 // A peer that rejects this master is running, so do not advise a second cluster.
-                let isRefusal = reason.hasPrefix(Bootstrap.saying)
+                let isRefusal = if case .rejected = contact.failure { true } else { false }
                 let advice =
                     "For a NEW cluster omit -peers or include this master's address \(advertise)"
                 let text =
@@ -195,7 +188,7 @@ extension Bootstrap {
             return [RepeatedLogLine(subject: "joining", text: text)]
         }
         let places = contacts.filter { !$0.isSelf && $0.hello == nil }.map {
-            "\($0.address) (\($0.failure ?? "no response yet"))"
+            "\($0.address) (\($0.failureText))"
         }
         let whom =
             places.isEmpty ? "an address (set -peers)" : places.joined(separator: ", ")

@@ -51,12 +51,13 @@ extension Bootstrap {
             let contact = contacts.first { $0.address == address }
             let isOtherNode = contact?.hello != nil
             let reason =
-                isOtherNode ? "a different node responded" : contact?.failure ?? "no response yet"
+                isOtherNode
+                ? "a different node responded" : contact?.failureText ?? "no response yet"
             return "\(address): \(reason)"
         }
         // Do not suggest forced recovery while DNS fails, since the other masters may be running.
         let isLookupFailing = contacts.contains {
-            $0.failure?.hasPrefix(Bootstrap.lookupFailure) == true
+            if case .lookup = $0.failure { true } else { false }
         }
         // A master that has kept its address needs no hint, because the others call it there.
         let recorded = membership[me]?.address ?? advertise

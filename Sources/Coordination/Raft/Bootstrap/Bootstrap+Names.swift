@@ -215,12 +215,12 @@ extension Bootstrap {
             if entries.count > 1, isHostName { return true }
             // With three or more entries, each entry must still respond at some address, so a
             // failed extra address can be ignored.
-            if entries.count > 2, silent.failure == Bootstrap.refusal { return true }
+            if entries.count > 2, silent.failure == .refused { return true }
             if entries.count > 2, silent.failure != nil, masters(at: name).count == 1 {
                 return true
             }
             // `/etc/hosts` may also map this machine's name to 127.0.1.1.
-            if isCertainlyMe(name.entry), silent.failure == Bootstrap.refusal,
+            if isCertainlyMe(name.entry), silent.failure == .refused,
                 HostPort.isOnlyHere(silent.address), !name.addresses.allSatisfy(HostPort.isOnlyHere)
             {
                 return true

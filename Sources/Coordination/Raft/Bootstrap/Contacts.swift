@@ -14,7 +14,8 @@ struct Contact: Sendable, Hashable {
     /// Whether the peer is on this machine.
     var isLocal = false
     /// Why there is no connection; `nil` while connected or until the first attempt fails.
-    var failure: String?
+    var failure: ContactFailure?
+    var failureText: String { failure?.description ?? "no response yet" }
     var rejection: Rejection?
 }
 

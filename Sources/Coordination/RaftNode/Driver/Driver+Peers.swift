@@ -68,7 +68,7 @@ extension Driver {
                 }
                 if !isStillHere { bootstrap?.left(hello.node, boot: hello.boot, now: time) }
             } else if let address = connection.dialed {
-                bootstrap?.unreachable(address, reason: "disconnected", now: time)
+                bootstrap?.unreachable(address, reason: .other("disconnected"), now: time)
             }
         }
     }
@@ -129,7 +129,7 @@ extension Driver {
     }
 
     /// Tells `Bootstrap` that `address` could not be reached.
-    func unreachable(_ address: String, _ reason: String) {
+    func unreachable(_ address: String, _ reason: ContactFailure) {
         bootstrap?.unreachable(address, reason: reason, now: now)
     }
 

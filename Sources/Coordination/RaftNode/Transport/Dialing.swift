@@ -11,28 +11,25 @@ enum Dialing {
     /// Connects to `address`, and calls `then` once on the loop.
     static func connect(
         _ address: String, on loop: Loop,
-        _ then: @escaping (Result<Connection, OneShotFailure>) -> Void
+        _ then: @escaping (Result<Connection, ContactFailure>) -> Void
     ) {
         guard let place = HostPort(address) else {
-            return then(.failure(.unreachable("'\(address)' is not host:port")))
+            return then(.failure(.other("'\(address)' is not host:port")))
         }
         loop.connect(host: place.host, port: place.port, within: connectTimeout, tls: .raftClient) {
             result in
-            then(result.mapError { .unreachable(reason($0)) })
+            then(result.mapError(reason))
         }
     }
 
-    /// Returns a short description of a failure for status messages.
-    static func reason(_ error: SocketError) -> String {
+    /// Returns what a socket's error says about the address.
+    static func reason(_ error: SocketError) -> ContactFailure {
         switch error.code {
-        case ECONNREFUSED: refused
-        case ETIMEDOUT: "timed out"
-        case EHOSTUNREACH, ENETUNREACH: "no route"
-        case ECONNRESET: "reset"
-        default: error.isLookupFailure ? Bootstrap.lookupFailure + "\(error)" : "\(error)"
+        case ECONNREFUSED: .refused
+        case ETIMEDOUT: .other("timed out")
+        case EHOSTUNREACH, ENETUNREACH: .other("no route")
+        case ECONNRESET: .other("reset")
+        default: error.isLookupFailure ? .lookup("\(error)") : .other("\(error)")
         }
     }
-
-    /// The reason given when nothing listens at the address.
-    static let refused = Bootstrap.refusal
 }

@@ -70,7 +70,7 @@ final class OneShotRequest: ConnectionEvents {
                 inquiry.limit = loop.after(timeout) { [weak inquiry] in
                     inquiry?.end(.failure(.timedOut))
                 }
-            case .failure(let failure): then(.failure(failure))
+            case .failure(let failure): then(.failure(.unreachable("\(failure)")))
             }
         }
     }
@@ -107,7 +107,7 @@ final class OneShotRequest: ConnectionEvents {
     func inputClosed() { end(.failure(.closed("closed by peer"))) }
 
     func closed(_ error: SocketError?) {
-        end(.failure(.closed(error.map(Dialing.reason) ?? "closed by peer")))
+        end(.failure(.closed(error.map { "\(Dialing.reason($0))" } ?? "closed by peer")))
     }
 
     private func end(_ result: Result<OneShotResult, OneShotFailure>) {

@@ -17,7 +17,7 @@ enum Received: Sendable {
     /// The peer rejected the connection; `boot` is the random id of its process.
     case refused(by: NodeID, boot: UInt64)
     /// The connection has closed.
-    case closed(reason: String)
+    case closed(reason: ContactFailure)
 }
 
 /// An inbound or outbound connection to another master, which decodes frames into events.
@@ -176,8 +176,8 @@ final class PeerConnection: ConnectionEvents, @unchecked Sendable {
         if let error, failure == nil {
             failure = error.isTimeout ? "disconnected: peer stopped acknowledging data" : "\(error)"
         }
-        let said = goodbye.map { Bootstrap.saying + $0 }
-        deliver(self, .closed(reason: failure ?? said ?? "closed by peer"))
+        let reason = failure.map(ContactFailure.other) ?? goodbye.map(ContactFailure.rejected)
+        deliver(self, .closed(reason: reason ?? .other("closed by peer")))
     }
 
     private func take(_ frame: Frame) throws {

@@ -44,7 +44,7 @@ final class Transport {
         /// Whether all connections to ``node`` were lost, with no handshake since.
         var isLost = false
         /// The handshake failures already logged, which may recur many times a second.
-        var loggedFailures: Set<String> = []
+        var loggedFailures: Set<ContactFailure> = []
     }
 
     /// The callbacks into the driver.
@@ -54,7 +54,7 @@ final class Transport {
         /// Runs a closure on the driver's loop; callable from any thread.
         var post: @Sendable (@escaping @Sendable (Transport) -> Void) -> Void
         /// Reports a failed connection attempt.
-        var unreachable: (_ address: String, _ reason: String) -> Void
+        var unreachable: (_ address: String, ContactFailure) -> Void
         /// Reports that a node's connections are lost and its address refuses new ones.
         var gone: (NodeID) -> Void
         var nextNumber: @Sendable () -> UInt64
@@ -220,7 +220,7 @@ final class Transport {
     }
 
     /// Removes a closed connection and schedules the reconnect.
-    func closed(_ connection: PeerConnection, reason: String) {
+    func closed(_ connection: PeerConnection, reason: ContactFailure) {
         guard let index = links.firstIndex(where: { $0.connection === connection }) else { return }
         let link = links.remove(at: index)
         if let hello = link.hello, !link.isProbe {
@@ -249,7 +249,7 @@ final class Transport {
         }
     }
 
-    private func isNew(_ complaint: String, of connection: PeerConnection) -> Bool {
+    private func isNew(_ complaint: ContactFailure, of connection: PeerConnection) -> Bool {
         guard let dial = dials.firstIndex(where: { $0.address == connection.dialed }) else {
             return true
         }
@@ -342,19 +342,19 @@ final class Transport {
                     deliver: deliver
                 ).begin()
             case .failure(let failure):
-                post { $0.dialFailed(address, reason: "\(failure)") }
+                post { $0.dialFailed(address, reason: failure) }
             }
         }
     }
 
-    private func dialFailed(_ address: String, reason: String) {
+    private func dialFailed(_ address: String, reason: ContactFailure) {
         guard let index = dials.firstIndex(where: { $0.address == address }) else { return }
         guard case .connecting = dials[index].state else { return }
         logger.debug(
             "cannot connect to master", metadata: ["master": "\(address)", "reason": "\(reason)"])
         dials[index].state = .idle
         dials[index].failures += 1
-        if reason == Dialing.refused, dials[index].isLost, let node = dials[index].node,
+        if reason == .refused, dials[index].isLost, let node = dials[index].node,
             !reaches(node)
         {
             dials[index].isLost = false
