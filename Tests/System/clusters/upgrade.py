@@ -10,6 +10,7 @@ import contextlib
 import json
 import os
 import random
+import subprocess
 import sys
 from pathlib import Path
 
@@ -74,6 +75,12 @@ class Site:
         cluster.run("backup -dir=backup")
         self.read_all()
 
+    def expect_format(self, binary, level):
+        for master in self.cluster.masters:
+            command = [binary, "raft", "status", f"-mdir={master.directory}"]
+            self.cluster.wait(f"format {level} on {master.name}", lambda command=command: f"  format    {level}\n" in
+                              subprocess.run(command, capture_output=True, text=True, check=False).stdout)
+
     def read_all(self):
         self.files.read_all()
         self.objects.read_all()
@@ -91,6 +98,7 @@ def upgrade(site, old, new):
             ("restarted", masters, [new], new)]:
         site.replace(nodes, *program)
         site.maintain(commands, bucket=title)
+        site.expect_format(new, 7 if title in ("hold-removed", "restarted") else 6)
         say(f"{title}: all is right; so far, files: {dict(site.files.counts)}, objects: {dict(site.objects.counts)}")
 
 
