@@ -67,11 +67,11 @@ import WireMessages
                 }))
         var hearing = Hearing(pair.master)
         var current = report([])
-        current.level = .shards
+        current.level = .current
         for shard in [1, 2, 252].map(shard) { current.shards[shard.id] = shard }
         pair.client.update(current)
         let full = await hearing.heartbeat()
-        #expect(full.storesShards && full.shardStatuses == current.shards.all)
+        #expect(full.level == .current && full.shardStatuses == current.shards.all)
         await until { pair.client.membership != nil }
 
         var damaged = shard(1)

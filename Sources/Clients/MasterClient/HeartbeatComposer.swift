@@ -71,7 +71,7 @@ struct HeartbeatComposer {
 
     /// Returns whether to report changes of replica statuses and absences; SeaweedFS ignores both.
     private func reportsReplicas(_ report: ServerReport) -> Bool {
-        report.level >= .directives && hasClusterID
+        report.level > .basic && hasClusterID
     }
 
     private mutating func noteReplicas(_ report: ServerReport) {

@@ -81,7 +81,7 @@ package enum ServerOperation: Sendable, Hashable {
     case compact(VolumeID)
     case commitCompaction(VolumeID)
     case discardCompaction(VolumeID)
-    /// An operation that requires ``ProtocolLevel/shards``; progress is in bytes of the base.
+    /// An operation that only weed has; progress is in bytes of the base.
     case shards(ShardOperation)
 }
 
@@ -95,7 +95,7 @@ package enum DeletionScope: Sendable, Hashable {
 }
 
 /// A request to count the files and deletes that only one replica has, in a way that also works
-/// with SeaweedFS and earlier releases.
+/// with SeaweedFS.
 package struct LegacyComparison: Sendable, Hashable {
     package let volume: VolumeName
     package let others: [PeerAddress]

@@ -114,9 +114,9 @@ struct BucketDirectory {
         guard table[bucket].data.isEmpty, !hasShards else {
             throw BucketError(.nameTaken, Self.lackOfNames(bucket))
         }
-        if let old = topology.sortedServers.first(where: { !$0.supports(.buckets) }) {
+        if let old = topology.sortedServers.first(where: { !$0.isWeed }) {
             throw BucketError(
-                .oldServer, "buckets need release 0.6 on every volume server: upgrade \(old.url)")
+                .oldServer, "buckets need weed on every volume server: upgrade \(old.url)")
         }
         guard table.all.count < Self.limit else {
             throw BucketError(.tooManyBuckets, "a cluster can have \(Self.limit) buckets")

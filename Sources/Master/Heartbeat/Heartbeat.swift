@@ -83,6 +83,8 @@ struct Heartbeat: Sendable {
     var addedEcShards: [ShardInfo] = []
     var removedEcShards: [ShardInfo] = []
     var level = ProtocolLevel.basic
+    /// Whether the server runs a release of weed that this leader no longer works with.
+    var isTooOld = false
     /// The statuses of the volumes in ``volumes`` and ``changed``.
     var statuses: [VolumeID: ReplicaStatus] = [:]
     /// The volumes that are read-only solely because an operator or a tool marked them so.
@@ -149,6 +151,7 @@ enum HeartbeatRefusal: Error, Sendable, Hashable, CustomStringConvertible {
     case duplicateServer(id: String, url: String, other: String)
     case duplicateDirectories(ids: [String], url: String, other: String)
     case duplicateAddress(url: String, other: String)
+    case tooOld(server: String)
     case replaced(server: String)
     case notLeader
 
@@ -175,6 +178,9 @@ enum HeartbeatRefusal: Error, Sendable, Hashable, CustomStringConvertible {
         case .duplicateAddress(let url, let other):
             "\(url) and \(other) are different volume servers with one address: give each its own "
                 + "-ip or -port"
+        case .tooOld(let server):
+            "\(server) runs a release that is too old for this master: stop that server, install "
+                + "the master's release, and start it again"
         case .replaced(let server):
             "\(server) opened a newer heartbeat stream, which replaces this one"
         case .notLeader: "raft.Server: Not current leader"

@@ -38,12 +38,13 @@ extension MasterCore {
         let isNew = try shared.withLock { shared throws(HeartbeatRefusal) in
             try shared.topology.checkCounts(heartbeat)
             do throws(HeartbeatRefusal) {
+                if heartbeat.isTooOld { throw .tooOld(server: heartbeat.server.url) }
                 _ = try shared.topology.checkIdentity(heartbeat.server, on: link.connection)
             } catch {
-                shared.identityConflicts.note(error, of: heartbeat.server, link, now: .now)
+                shared.rejectedServers.note(error, of: heartbeat.server, link, now: .now)
                 throw error
             }
-            shared.identityConflicts.noteAccepted(heartbeat.server, link)
+            shared.rejectedServers.noteAccepted(heartbeat.server, link)
             return shared.topology.serverKey(heartbeat.server.id) == nil
         }
         try await raiseVolumeID(heartbeat)

@@ -47,7 +47,7 @@ struct HeartbeatReader {
         for directory in message.diskTags {
             heartbeat.directorySlots[directory.diskID] = DirectorySlots(
                 diskType: directory.type, maxVolumes: Int(directory.maxVolumeCount))
-            guard message.level >= .directories else { continue }
+            guard message.level > .basic else { continue }
             var room = DirectoryRoom(
                 fileSystem: directory.fileSystem, freeBytes: directory.freeBytes,
                 usableBytes: directory.usableBytes, isOpen: directory.isOpen,
@@ -90,6 +90,7 @@ struct HeartbeatReader {
             heartbeat.condition = condition
         }
         heartbeat.level = message.level
+        heartbeat.isTooOld = message.isTooOld
         heartbeat.isStopping = message.isStopping
         heartbeat.statuses = message.replicaStatuses
         heartbeat.absences = message.volumeAbsences

@@ -54,7 +54,7 @@ extension MasterCore {
             rival.sharedDirectories.isEmpty
             ? .duplicateAddress(url: new, other: old)
             : .duplicateDirectories(ids: rival.sharedDirectories, url: new, other: old)
-        shared.withLock { $0.identityConflicts.note(refusal, of: server, link, now: .now) }
+        shared.withLock { $0.rejectedServers.note(refusal, of: server, link, now: .now) }
         throw refusal
     }
 }

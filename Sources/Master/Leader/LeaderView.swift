@@ -14,6 +14,8 @@ package struct LeaderView {
     package let foreignClusterRefusal: String?
     /// The rejection messages for servers that claim another server's id or directory.
     package let identityConflicts: [String]
+    /// The rejection messages for servers whose release is too old.
+    package let tooOldServers: [String]
     /// The hashes of this master's own token keys.
     package let keyHashes: KeyHashes
     /// How many more seconds a new leader waits for known servers to reconnect; `nil` once the wait
@@ -51,7 +53,8 @@ package struct LeaderView {
         mirror = site.state.role == .none ? nil : site
         pauses = shared.toolPauses.issues(leader.adminLocks, now: AdminLocks.now)
         foreignClusterRefusal = shared.foreignClusterRefusal
-        identityConflicts = shared.identityConflicts.reasons(now: .now)
+        identityConflicts = shared.rejectedServers.reasons(for: .identityConflict, now: .now)
+        tooOldServers = shared.rejectedServers.reasons(for: .oldRelease, now: .now)
         secondsLeft = leader.warmUp.secondsLeft(now: .now)
         let isWarmingUp = secondsLeft != nil
         // The warm-up does not record servers that report after its end.

@@ -37,7 +37,7 @@ struct ToolView {
                 $0.absences[id] != nil || $0.volumes.contains(id) || $0.key == unserved[id]
             }
             guard
-                let host = holder ?? hosts.first(where: { $0.supports(.directives) }) ?? hosts.first
+                let host = holder ?? hosts.first(where: \.isWeed) ?? hosts.first
             else {
                 throw RPCError(
                     code: .failedPrecondition,
@@ -168,7 +168,7 @@ struct ToolView {
     /// Returns the volumes of which a server has needed data that no listed replica stands for.
     private func omittedVolumes(on server: ServerNode) -> Set<VolumeID> {
         // A SeaweedFS server would fail the reads of a stand-in, and obey its deletion.
-        guard server.supports(.directives) else { return [] }
+        guard server.isWeed else { return [] }
         let surplus = candidates(on: server).filter { id in
             guard let entry = topology.volumes[id], entry.isDisputed,
                 !entry.hidden.contains(server.key), let info = server.volumes[id]?.info

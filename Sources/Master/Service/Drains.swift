@@ -141,7 +141,7 @@ extension Topology {
             problems.append(
                 "shards of \(Quantity.count(ids.count, "erasure-coded volume")) in SeaweedFS's format "
                     + "(\(ids.listed(8))): "
-                    + (drain.server?.supports(.shards) == true
+                    + (drain.server?.isWeed == true
                         ? "convert each, as with weed volume encode \(first)"
                         : "move them with the SeaweedFS shell"))
         }

@@ -35,7 +35,7 @@ struct MasterShared {
     ///
     /// It is cleared when a volume server of this cluster connects.
     var foreignClusterRefusal: String?
-    var identityConflicts = IdentityConflicts()
+    var rejectedServers = RejectedServers()
     /// The volumes that were ignored because their id is too far above all others.
     var implausibleVolumes: Set<VolumeID> = []
     /// The pauses outlive a term, because the tools do not repeat them for a re-elected leader.

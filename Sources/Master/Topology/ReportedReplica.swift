@@ -63,7 +63,7 @@ extension ServerNode {
             gone += endList(index, &changes)
         }
         // weed reports removals explicitly, so only SeaweedFS's are inferred from an absence.
-        let infersRemoval = !isFirst && !isLeaving && !supports(.directives)
+        let infersRemoval = !isFirst && !isLeaving && !isWeed
         for id in gone {
             if setAbsence(nil, of: id) != nil { changes.significant.insert(id) }
             guard let disk = volumes[id].map({ Int($0.info.diskID) }) else { continue }
@@ -135,7 +135,7 @@ extension ServerNode {
     /// Returns whether a replica is read-only solely because an operator or a tool marked it so.
     func isMarkedReadOnly(_ replica: ReportedReplica) -> Bool {
         guard let reason = replica.info.readOnlyReason else { return false }
-        guard !supports(.directives) else { return replica.isMarked }
+        guard !isWeed else { return replica.isMarked }
         return LegacyError.isReadOnlyMark(reason)
     }
 

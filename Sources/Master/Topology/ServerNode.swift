@@ -219,7 +219,7 @@ package struct ServerNode: ProtocolPeer {
         for (type, count) in reported {
             let type = LayoutKey.canonical(type)
             let counted =
-                count > 0 || isKnown || supports(.directives)
+                count > 0 || isKnown || isWeed
                 ? min(max(0, count), ServerNode.slotLimit) : (maxVolumes[type] ?? 0)
             slots[type] = min((slots[type] ?? 0) + counted, ServerNode.slotLimit)
         }

@@ -71,7 +71,7 @@ import WireMessages
 
     private func emptyReport() -> ServerReport {
         var report = FakeServer("a:1").report
-        report.level = .directives
+        report.level = .current
         return report
     }
 

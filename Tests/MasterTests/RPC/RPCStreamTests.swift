@@ -1,6 +1,7 @@
 import Access
 import Cluster
 import Model
+import Pages
 import PeerCalls
 import RPC
 import Locks
@@ -9,6 +10,7 @@ import ReplicaControl
 import WireMessages
 
 @testable import Master
+@testable import MasterAPI
 
 /// What a master does with streams of volume servers, and who may change it.
 @Suite(.timeLimit(.minutes(2))) struct RPCStreamTests {
@@ -17,10 +19,13 @@ import WireMessages
     /// Reports once, then says nothing; every answer goes to `heard`, which says whether more are wanted.
     private func reportOnce(
         _ server: FakeServer, _ channels: PeerChannels, _ address: PeerAddress,
+        change: (inout MasterPb_Heartbeat) -> Void = { _ in },
         _ heard: @escaping @Sendable (MasterPb_HeartbeatResponse) async throws -> Bool
     ) async throws {
         let (messages, send) = AsyncStream.makeStream(of: MasterPb_Heartbeat.self)
-        send.yield(rpc.full(server))
+        var first = rpc.full(server)
+        change(&first)
+        send.yield(first)
         try await channels.stream(address) { client in
             try await client.bidirectional(
                 MasterPb_Seaweed.sendHeartbeat,
@@ -87,6 +92,39 @@ import WireMessages
                 return false
             }
             #expect(authorities.withLock { $0 } == [core.consensus.raftStatus.authority])
+        }
+    }
+
+    /// The servers of levels 1 and 2 send no number, which reads as 0.
+    @Test(arguments: [0, 3, 4, 5] as [UInt32])
+    func aServerThatIsTooOldIsRefusedUntilItIsUpgraded(level: UInt32) async throws {
+        let server = FakeServer("127.0.0.1:8081")
+        server.add(VolumeInfo(id: 3))
+        try await rpc.withMaster([server]) { core, channels, address in
+            func report(level: UInt32) async throws {
+                try await reportOnce(server, channels, address) { message in
+                    message.takesDirectives = true
+                    message.protocolLevel = level
+                } _: { _ in
+                    #expect(core.topology.server(at: server.url)?.level == .current)
+                    return false
+                }
+            }
+            func issue() -> HealthIssue? {
+                HealthIssues(core: core).all(ClusterView.of(core)).first {
+                    $0.title == "Volume servers of an old release cannot join"
+                }
+            }
+            let reason =
+                "127.0.0.1:8081 runs a release that is too old for this master: stop that server, "
+                + "install the master's release, and start it again"
+            let error = await #expect(throws: (any Error).self) { try await report(level: level) }
+            #expect(error.map { "\($0)".contains(reason) } == true)
+            #expect(core.topology.servers.isEmpty && core.topology.volumes[3] == nil)
+            #expect(issue()?.reasons == [reason] && issue()?.effect == .attention)
+            // A level that only a later release knows is accepted too.
+            for level: UInt32 in [6, 7] { try await report(level: level) }
+            #expect(issue() == nil)
         }
     }
 

@@ -81,7 +81,7 @@ final class FakeServer: VolumeServerPeer {
             for (id, status) in state.statuses { report.replicas[id]?.status = status }
             report.absences = state.absences
             report.shards = state.shards
-            report.level = .shards
+            report.level = .current
         }
         return report
     }

@@ -69,7 +69,7 @@ import WireMessages
         empty.condition.problems = []
         let shard = ShardID(volume: 1, encoding: 1, number: 0)
         if hasShard { empty.shards[shard] = ShardStatus(shard) }
-        empty.level = .directives
+        empty.level = .current
         pair.client.update(empty)
         let first = await hearing.heartbeat()
         #expect((first.topologyID == "mine") == hasShard && first.isOrphaned == hasShard)

@@ -113,7 +113,7 @@ import WireMessages
         pair.master.react(.updates(Array(repeating: accepts, count: 59) + [asks]))
         var hearing = Hearing(pair.master)
         var listed = report([VolumeInfo(id: 1)])
-        listed.level = .directives
+        listed.level = .current
         pair.client.update(listed)
         let first = await hearing.heartbeat()
         let interval = await hearing.heartbeat { $0.volumes.isEmpty }

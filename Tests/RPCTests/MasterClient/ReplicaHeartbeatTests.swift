@@ -12,7 +12,7 @@ import WireMessages
         _ ids: [VolumeID], absences: [VolumeID: Absence] = [:]
     ) -> ServerReport {
         var result = report(ids.map { VolumeInfo(id: $0, size: 800, fileCount: 3) })
-        result.level = .directives
+        result.level = .current
         for id in ids { result.replicas[id]?.status = ReplicaStatus(openID: OpenID(id) + 100) }
         result.absences = absences
         return result

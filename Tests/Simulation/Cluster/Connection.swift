@@ -147,6 +147,8 @@ final class Connection: @unchecked Sendable {
         guard var heartbeat = reader.read(message.heartbeat) else {
             return world.fail(5, "a heartbeat of \(machine.address.host) does not name its server")
         }
+        // The leader moves replicas between the disks of a server only if it knows their room.
+        if world.plant == .ownDisks { heartbeat.rooms = [:] }
         if link == nil {
             let link = ServerLink(connection: ConnectionID(world.nextNumber()), peer: NoPeer())
             guard leader.admit(self, as: heartbeat.server, on: link) else { return close() }

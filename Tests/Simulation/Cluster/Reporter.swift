@@ -56,7 +56,7 @@ struct Reporter {
         report.directoryPaths = machine.directories.map(\.path)
         report.hostID = world.plant == .host ? "" : machine.hostID
         if machine.isDiskServer, world.plant != .diskServer { report.ownDisk = OwnDisk() }
-        report.level = world.plant == .ownDisks ? .shards : .current
+        report.level = .current
         report.hasObjectStore = true
         return report
     }

@@ -222,7 +222,7 @@ class SimulatedServer:
     async def listen(self) -> None:
         self.listener = await asyncio.get_running_loop().create_server(lambda: Service(self), LOOPBACK, 0)
         port, name = self.listener.sockets[0].getsockname()[1], f"simulated-{self.number}"
-        self.identity = field(1, LOOPBACK) + field(2, port) + field(22, name) + field(1008, 1)
+        self.identity = field(1, LOOPBACK) + field(2, port) + field(22, name) + field(1008, 1) + field(1021, 6)
         self.head = (self.identity + field(3, f"{name}:8080") + field(4, field(1, "") + field(2, self.slots))
                      + field(5, FILES) + field(6, "dc") + field(7, f"rack{self.number % self.fleet.copies}")
                      + field(20, port) + field(21, name) + field(1006, f"/{name}"))

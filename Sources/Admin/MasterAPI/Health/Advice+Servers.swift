@@ -9,7 +9,8 @@ import ReplicaControl
 extension Advice {
     var servers: [HealthIssue] {
         [
-            identityConflicts, writeKeyMismatches, readKeyMismatches, closedToBrowsers,
+            tooOldServers, identityConflicts, writeKeyMismatches, readKeyMismatches,
+            closedToBrowsers,
             peerFailures, duplicates, silentServers, outdatedDisks, failedDisks, damage,
             directories,
             fullDisks, absentServers,
@@ -24,6 +25,16 @@ extension Advice {
             volume.has(.peerFailure) ? peerFailures : nil, silentServers, isDamaged ? damage : nil,
             isReadOnly ? directories : nil,
         ].compactMap(\.self)
+    }
+
+    private var tooOldServers: HealthIssue? {
+        guard !view.tooOldServers.isEmpty else { return nil }
+        return HealthIssue(
+            .attention, "Volume servers of an old release cannot join",
+            reasons: view.tooOldServers.limited,
+            remedy:
+                "Their volumes are unavailable until they are upgraded. Keep their directories, "
+                + "which the new release opens.")
     }
 
     private var identityConflicts: HealthIssue? {

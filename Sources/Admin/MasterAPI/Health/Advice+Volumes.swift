@@ -491,7 +491,7 @@ extension Advice {
 extension CompatibilityCause {
     fileprivate var explanation: String {
         switch self {
-        case .legacyServer: "a replica is on SeaweedFS or an earlier release"
+        case .legacyServer: "a replica is on SeaweedFS"
         case .diverged: "the replicas differ"
         case .missingMember: "a replica is missing"
         case .fingerprints: "the replicas are being read once, to compute their fingerprints"

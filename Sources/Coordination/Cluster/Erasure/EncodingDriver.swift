@@ -74,7 +74,7 @@ struct EncodingDriver<Map: ClusterMap> {
     private func pendingRebase(without leaving: DirectoryID?) -> EncodingProgress? {
         guard let base = set.base else { return nil }
         let behind = set.members.filter {
-            $0.base?.id != base.encoding.id && $0.supports(.shards)
+            $0.base?.id != base.encoding.id && $0.isWeed
                 && $0.status?.isIncomplete == false && $0.directory != leaving
         }
         guard !behind.isEmpty, set.isWhole, base.isComplete,

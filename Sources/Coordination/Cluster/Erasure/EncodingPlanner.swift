@@ -168,7 +168,7 @@ struct EncodingPlanner<Map: ClusterMap> {
 
     /// Throws unless the member's server, format and data allow encoding.
     private func requireEncodable(_ member: ObservedReplica) throws(Obstacle) {
-        guard member.server.supports(.shards) else {
+        guard member.server.isWeed else {
             throw Obstacle(.refused, "\(member.server.lacksErasureCoding): upgrade it")
         }
         guard member.info.version >= 3 else {

@@ -75,7 +75,7 @@ extension ReplicaSet {
 
     /// Returns whether a member has stored the volume's ``ProtectionGoal``, if it can.
     func hasStoredGoal(_ member: ObservedReplica) -> Bool {
-        guard let goal = row.encodings.goal, member.supports(.directories) else { return true }
+        guard let goal = row.encodings.goal, member.isWeed else { return true }
         return member.status?.goal == goal
     }
 
@@ -171,7 +171,7 @@ struct EncodingBookkeeping {
         }
         // No replica was told to use a pending encoding, so it needs no fence. The members must
         // confirm that, because the row may come from a backup.
-        guard isIdle, set.missing.isEmpty, set.supports(.directives) else { return }
+        guard isIdle, set.missing.isEmpty, set.isWeed else { return }
         let unfinished = row.encodings.listed.filter {
             !$0.isReady && $0.encoding.kind != .seaweedFS
         }

@@ -120,7 +120,7 @@ struct Extraction {
         let replica = try job.currentReplicas().require(on: target.key)
         let others = try job.environment.withState { _, map, _ in
             map.connectedServers.filter {
-                $0.key != target.key && $0.supports(.shards) && !map.isDrained($0)
+                $0.key != target.key && $0.isWeed && !map.isDrained($0)
             }.map(\.location)
         }
         // The shards survived the loss of a server, so a single replica must not replace them.

@@ -91,7 +91,7 @@ struct ExtractionPlanner<Map: ClusterMap> {
     }
 
     private func requireCurrentHolders() throws(Obstacle) {
-        guard let older = holders.first(where: { !$0.server.supports(.shards) }) else { return }
+        guard let older = holders.first(where: { !$0.server.isWeed }) else { return }
         throw Obstacle(.refused, "\(older.server.lacksErasureCoding): upgrade it")
     }
 
@@ -102,7 +102,7 @@ struct ExtractionPlanner<Map: ClusterMap> {
     /// The steps that stop holders which missed the conversion from serving outdated files.
     var freezingOfLateHolders: [Step] {
         guard self.set.row.encodings.wasConverted else { return [] }
-        return freezing(holders.filter { $0.server.supports(.shards) && !isFrozen($0) })
+        return freezing(holders.filter { $0.server.isWeed && !isFrozen($0) })
     }
 
     /// Returns whether a holder reports its SeaweedFS shards as an encoding, as frozen ones do.
@@ -198,7 +198,7 @@ struct ExtractionPlanner<Map: ClusterMap> {
         // SeaweedFS may have left an empty data file behind, which only a holder knows to replace.
         let servers = kind == .convert ? holders.map(\.server) : map.connectedServers
         func objection(to server: ConnectedServer) -> String? {
-            guard server.supports(.shards) else { return server.lacksErasureCoding }
+            guard server.isWeed else { return server.lacksErasureCoding }
             return planner.targets.whyIneligible(server, for: set)
                 ?? planner.room(on: server, for: set).shortage(of: bytes, needsSlot: true)
         }

@@ -43,7 +43,7 @@ struct ShardPlanner<Map: ClusterMap> {
         throws(Obstacle) -> Int
     {
         func refusal(_ text: String) -> Obstacle { Obstacle(.refused, "\(server.url) \(text)") }
-        guard server.supports(.shards) else { throw Obstacle(.refused, server.lacksErasureCoding) }
+        guard server.isWeed else { throw Obstacle(.refused, server.lacksErasureCoding) }
         guard !server.isSilent else { throw refusal("is not responding") }
         guard !map.isDrained(server) else { throw refusal("is being drained") }
         let capacity = map.capacity(of: server.key, diskType: set.row.diskType)

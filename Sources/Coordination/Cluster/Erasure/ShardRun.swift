@@ -70,7 +70,7 @@ struct ShardRun: Sendable {
 
     /// Has the members look up the shards now, while there is a leader that can tell them.
     ///
-    /// A member that fails, or runs release 0.3, finds them within minutes by itself.
+    /// A member that fails finds them within minutes by itself.
     private func announceShards(of encoding: EncodingID) async throws(StepError) {
         let shard = ShardID(volume: id, encoding: encoding, number: 0)
         _ = await (try job.currentReplicas()).responsive.inParallel { member throws(StepError) in

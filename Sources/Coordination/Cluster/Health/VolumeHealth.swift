@@ -85,7 +85,7 @@ package struct VolumeHealth: Sendable {
     /// Why a replicated volume is in compatibility mode, or `nil` if it is not.
     package var compatibilityCause: CompatibilityCause? {
         guard set.isLive, set.replicatesWithoutEpochs else { return nil }
-        if !set.supports(.directives) { return .legacyServer }
+        if !set.isWeed { return .legacyServer }
         if set.row.hasDiverged { return .diverged }
         if set.canLeaveCompatibility { return .comparison }
         if !set.isWhole || set.responsive.count < set.members.count { return .missingMember }
@@ -143,7 +143,7 @@ package struct VolumeHealth: Sendable {
         } else if row.mode == .epochs, member.status?.hasUnreplicatedChanges == true {
             add(.unreplicatedChanges, member)
         } else if !set.isActive(member) || ReplicaEvidence(set).newestEpoch(of: member) > row.epoch
-            || (!member.supports(.directives) && member.isHeld) || set.awaitsStatus(of: member)
+            || (!member.isWeed && member.isHeld) || set.awaitsStatus(of: member)
             || row.isStranded(member)
         {
             add(note?.failing.contains(member.directory) == true ? .failing : .inactive, member)

@@ -79,7 +79,7 @@ struct MigrationPlanner<Map: ClusterMap> {
     ) throws(Obstacle) -> ConnectedServer {
         let centers = set.members.map(\.server.location.dataCenter)
         let pool = planner.map.connectedServers.filter { server in
-            server.supports(.directives) && centers.contains(server.location.dataCenter)
+            server.isWeed && centers.contains(server.location.dataCenter)
                 && planner.targets.whyIneligible(server, for: set) == nil
                 && !planned.contains { $0.key == server.key }
         }
@@ -91,7 +91,7 @@ struct MigrationPlanner<Map: ClusterMap> {
         do {
             return try planner.targets.choose(
                 for: set, staying: staying, near: leaving[0].server.location.dataCenter,
-                mustComplete: true, level: .directives, toward: relocation, within: centers,
+                mustComplete: true, toward: relocation, within: centers,
                 planned: planned, otherReasons: leaving.compactMap(whyNotWithinServer))
         } catch {
             throw Obstacle(
@@ -103,8 +103,8 @@ struct MigrationPlanner<Map: ClusterMap> {
     private func whyNotWithinServer(_ member: ObservedReplica) -> String? {
         let server = member.server
         guard server.diskTypes.contains(set.diskType) else { return nil }
-        guard member.supports(.directories) else {
-            return "\(server.url) runs a release that cannot move between its disks: upgrade it"
+        guard member.isWeed else {
+            return "\(server.url) runs SeaweedFS, which cannot move between its disks: upgrade it"
         }
         guard !planner.map.isDrained(server) else { return "\(server.url) is being drained" }
         return planner.room(on: server, for: set).shortage(

@@ -135,7 +135,7 @@ extension ObservedReplica {
 
     /// Whether a member's files may have been swapped for others since its last activation.
     var mayBeForeign: Bool {
-        guard let status, supports(.shards) else { return false }
+        guard let status else { return false }
         return !status.isWitness && (status.movedFrom != 0 || status.storedEpoch == 0)
     }
 }

@@ -147,7 +147,7 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
             {
                 row.admit(replica.directory)
             } else if row.stage == .established, role == nil || role == .retired,
-                !replica.supports(.directives), replica.isNew,
+                !replica.isWeed, replica.isNew,
                 observed.contains(where: { row[$0.directory] == .member })
             {
                 row.admit(replica.directory)
@@ -243,11 +243,11 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
     }
 
     /// Whether a fence stops the writes of all members, so that the protocol keeps them equal.
-    var canFence: Bool { supports(.directives) && row.mode != .compatibility }
+    var canFence: Bool { isWeed && row.mode != .compatibility }
 
     /// Returns whether ``canFence`` would still hold with a new member.
     func canFence(with newcomer: some ProtocolPeer) -> Bool {
-        canFence && newcomer.supports(.directives)
+        canFence && newcomer.isWeed
     }
 
     /// Returns whether a replica will take directives once its server has reported its status.
@@ -346,7 +346,7 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
         }
         guard moved.isEmpty else { return moved }
         let serving = replicas.filter { $0.role == nil }.compactMap(\.observed)
-            .filter { !$0.supports(.directives) }
+            .filter { !$0.isWeed }
         return Array(
             serving.sorted {
                 ($0.info.modifiedAtSecond, $0.info.size) > ($1.info.modifiedAtSecond, $1.info.size)

@@ -14,7 +14,7 @@ struct HostPlanner<Map: ClusterMap> {
             let set = set.targeting(member.diskType)
             let targets = planner.map.connectedServers.filter {
                 $0.groups.rack == member.server.groups.rack
-                    && set.members.count(onHostOf: $0) < crowd - 1 && $0.supports(.directives)
+                    && set.members.count(onHostOf: $0) < crowd - 1 && $0.isWeed
                     && planner.targets.whyIneligible($0, for: set) == nil
             }
             let others = set.members.filter { $0.directory != member.directory }

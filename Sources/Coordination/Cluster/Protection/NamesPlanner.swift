@@ -79,7 +79,7 @@ struct NamesPlanner<Map: ClusterMap> {
                 return job
             }
             let target = try? roomy.targets.choose(
-                for: moving, staying: others, near: center, mustComplete: true, level: .directives,
+                for: moving, staying: others, near: center, mustComplete: true,
                 within: [center])
             if let target, target.nearlyFull.isEmpty {
                 return roomy.move(.placement, member, of: moving, to: target)

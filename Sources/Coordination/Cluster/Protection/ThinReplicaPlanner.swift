@@ -18,7 +18,7 @@ struct ThinReplicaPlanner<Map: ClusterMap> {
         // Room that other jobs need for a while must not decide a lasting setting.
         let planner = planner.afterOtherJobs
         return planner.map.connectedServers.filter { server in
-            centers.contains(server.groups.dataCenter) && server.supports(.shards)
+            centers.contains(server.groups.dataCenter) && server.isWeed
                 && planner.targets.canHoldMember(server, of: set, asThin: true)
         }.map(\.location)
     }

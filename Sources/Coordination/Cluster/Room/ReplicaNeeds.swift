@@ -9,14 +9,14 @@ package enum ReplicaNeeds {
         !isThin && CollectionKind(collection).takesSlot
     }
 
-    /// Returns why a server's release must not hold a volume of a collection.
+    /// Returns why a server must not hold a volume of a collection.
     package static func objection(
         to server: some ProtocolPeer, at url: String, holding collection: String, _ catalog: Catalog
     ) -> String? {
-        guard !server.supports(.buckets), catalog.buckets.owner(of: collection) != nil else {
+        guard !server.isWeed, catalog.buckets.owner(of: collection) != nil else {
             return nil
         }
-        return "\(url) runs SeaweedFS or a release without buckets"
+        return "\(url) runs SeaweedFS, which cannot hold the volumes of buckets"
     }
 }
 

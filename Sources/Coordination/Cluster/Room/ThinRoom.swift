@@ -19,7 +19,7 @@ struct ThinRoom<Map: ClusterMap> {
         guard !set.isEncoded, setting.copies > set.members.count else { return [] }
         let afterShards = planner.settingAside(shards)
         let others = planner.map.connectedServers.filter { server in
-            server.supports(.shards) && !set.members.contains { $0.server.key == server.key }
+            server.isWeed && !set.members.contains { $0.server.key == server.key }
         }
         var pool = others.filter { planner.targets.canHoldMember($0, of: set, asThin: true) }
             .map { (server: $0, room: afterShards.room(on: $0, for: set, asThin: true)) }

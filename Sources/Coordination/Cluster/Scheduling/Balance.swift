@@ -283,7 +283,7 @@ package struct Balance: Sendable {
                 search.target = 0
             }
             let targets = ordered.reversed().enumerated().dropFirst(search.target).filter {
-                $1.excess < 0 && $1.server.supports(.directives)
+                $1.excess < 0 && $1.server.isWeed
                     && $1.server.location.dataCenter == source.server.location.dataCenter
             }
             // Filtering the servers takes time too, so every 64 servers count as one candidate move

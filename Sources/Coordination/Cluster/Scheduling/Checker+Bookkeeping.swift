@@ -213,10 +213,8 @@ extension Checker {
     private func isSuccessor(_ replica: ObservedReplica, of member: ReplicaSet.Replica) -> Bool {
         let url = member.server?.url ?? map.catalog.directories[member.directory]?.url
         guard url == replica.server.url else { return false }
-        if let status = replica.status, replica.supports(.shards) {
-            return status.movedFrom == member.directory.bits
-        }
-        // This server does not report where a replica came from. Assume a move only if the member's
+        if let status = replica.status { return status.movedFrom == member.directory.bits }
+        // SeaweedFS does not report where a replica came from. Assume a move only if the member's
         // directory is still connected on the same server.
         return member.server?.key == replica.server.key
     }
@@ -247,7 +245,7 @@ extension Checker {
         let types = Set(set.members.map(\.diskType))
         if types.count == 1, let type = types.first { row.diskType = type }
         if row.mode == .epochs, !row.hasMembers(of: set.row) { row.endEpoch() }
-        row.settleLoneMember(canFence: set.supports(.directives))
+        row.settleLoneMember(canFence: set.isWeed)
     }
 
     /// Whether every member has expired or has been disconnected for longer than the TTL.
@@ -266,7 +264,7 @@ extension Checker {
     /// Records a replication setting that a tool has configured directly on the replicas.
     private func followReplication(_ row: inout VolumeRow) {
         var setting = set.members.compactMap(\.status?.configured).first
-        if setting == nil, row.mode != .epochs, !set.supports(.directives), set.missing.isEmpty,
+        if setting == nil, row.mode != .epochs, !set.isWeed, set.missing.isEmpty,
             let first = set.members.first?.info.replication,
             set.members.allSatisfy({ $0.info.replication == first })
         {
@@ -307,7 +305,7 @@ extension Checker {
     /// The shards of an interrupted encode would need one, since only the missing member may use them.
     var isStalled: Bool {
         guard set.row.mode == .epochs, !set.isWhole, !set.hasSource, !set.missing.isEmpty,
-            set.supports(.sites),
+            set.isWeed,
             set.bases.count == set.row.encodings.listed.count(where: \.isReady)
         else { return false }
         let intact = set.responsive.count { $0.status?.isIncomplete == false }

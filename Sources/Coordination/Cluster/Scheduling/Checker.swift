@@ -198,7 +198,7 @@ struct Checker<Map: ClusterMap> {
         guard set.isLive, !set.responsive.isEmpty else { return false }
         let isActive = set.responsive.allSatisfy { set.isActive($0) && set.hasStoredGoal($0) }
         guard set.row.mode != .compatibility else { return !isActive || isAdoptionDue() }
-        guard set.supports(.directives) else { return !isActive }
+        guard set.isWeed else { return !isActive }
         if set.awaitsResumption { return true }
         guard !isActive || set.hasRepairableGap, set.hasSource, set.responsive.count >= set.quorum
         else { return false }
@@ -320,13 +320,13 @@ struct Checker<Map: ClusterMap> {
     }
 
     private mutating func maintenanceJob() -> Job? {
-        if let held = set.members.first(where: { $0.isHeld && !$0.supports(.directives) }),
+        if let held = set.members.first(where: { $0.isHeld && !$0.isWeed }),
             let job = job(.cleanup, [.resume(held.directory)])
         {
             return job
         }
         if set.members.contains(where: { $0.status?.hasFingerprints == false }),
-            set.supports(.directives),
+            set.isWeed,
             (set.row.mode == .compatibility && set.members.count > 1)
                 || map.catalog.site.state.role != .none,
             let job = job(
@@ -411,7 +411,7 @@ struct Checker<Map: ClusterMap> {
 extension ReplicaSet {
     /// Whether the volume can leave compatibility mode as soon as its members compare equal.
     var canLeaveCompatibility: Bool {
-        supports(.directives) && missing.isEmpty && responsive.count == members.count
+        isWeed && missing.isEmpty && responsive.count == members.count
             && (members.count >= wanted || (row.stage == .established && !members.isEmpty))
             && members.allSatisfy { member in
                 members.count == 1

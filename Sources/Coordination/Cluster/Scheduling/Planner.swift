@@ -79,7 +79,7 @@ final class Planner<Map: ClusterMap> {
             let isWanted =
                 relocation?.wants(place, beside: staying)
                 ?? (replication.fit(staying + [place]) > replication.fit(staying))
-            return isWanted && replica.supports(.directives) && !replica.server.isSilent
+            return isWanted && replica.isWeed && !replica.server.isSilent
                 && !set.row.isStranded(replica) && (isNeeded || unwritable.mayRejoin(replica))
         }
     }
@@ -185,7 +185,7 @@ final class Planner<Map: ClusterMap> {
         do {
             target = try targets.choose(
                 for: set, staying: staying, near: lost.first ?? source.server.location.dataCenter,
-                mustComplete: false, level: .basic, toward: relocation)
+                mustComplete: false, allowsSeaweedFS: true, toward: relocation)
         } catch {
             guard error.kind == .refused, let job = try unblockRepair(of: set, toward: relocation)
             else { throw error }
@@ -250,7 +250,7 @@ final class Planner<Map: ClusterMap> {
         // Non-member replicas may occupy every eligible server, and they cannot rejoin while
         // the volume waits for a missing member. Drop that member to unblock them.
         let waitsForMember = (!set.hasSource && !set.missing.isEmpty) || row.stage == .adopting
-        guard set.supports(.directives), waitsForMember else { return nil }
+        guard set.isWeed, waitsForMember else { return nil }
         let candidate = leftover(of: set, toward: relocation) ?? readmissible(in: set)
         guard candidate != nil else { return nil }
         row.abandonMissing(of: set)
@@ -262,9 +262,9 @@ final class Planner<Map: ClusterMap> {
     /// It is needed when the replication setting cannot be met while `members` stay where they are.
     private func relocation(of set: ReplicaSet, members: [ObservedReplica]) -> Relocation? {
         // A relocation ends with moves, which require directives.
-        guard set.supports(.directives) else { return nil }
+        guard set.isWeed else { return nil }
         let pool = map.connectedServers.filter {
-            $0.supports(.directives) && targets.canHoldMember($0, of: set)
+            $0.isWeed && targets.canHoldMember($0, of: set)
         }
         return Relocation(
             set.row.replication, members: members.map(\.server.location),
@@ -310,7 +310,7 @@ final class Planner<Map: ClusterMap> {
         steps.append(
             .reconfigure(MemberChange(drop: drop, replication: replication, domain: domain)))
         steps += drop.map { .remove($0, .proof) }
-        if !set.supports(.directives) { steps.append(.configure(replication)) }
+        if !set.isWeed { steps.append(.configure(replication)) }
         return Job(.replication, set, steps, load: drop.isEmpty ? .light : .scan)
     }
 
@@ -364,7 +364,6 @@ final class Planner<Map: ClusterMap> {
         // If the staying members' rack has too few servers, they follow to another one.
         let target = try targets.choose(
             for: set, staying: staying, near: center, mustComplete: set.isWellPlaced,
-            level: .directives,
             toward: staying.isEmpty ? nil : relocation(of: set, members: staying))
         var job = move(.drain, member, of: set, to: target)
         if target.location.dataCenter != center {
@@ -390,7 +389,7 @@ final class Planner<Map: ClusterMap> {
             let set = set.targeting(member.diskType)
             let target = try targets.choose(
                 for: set, staying: others(member), near: member.server.location.dataCenter,
-                mustComplete: mustComplete, level: .directives, toward: relocation)
+                mustComplete: mustComplete, toward: relocation)
             return self.move(.placement, member, of: set, to: target)
         }
         let least = leastUseful(set.members, replication)
@@ -455,7 +454,7 @@ final class Planner<Map: ClusterMap> {
     }
 
     func canMoveWithinServer(_ member: ObservedReplica, of set: ReplicaSet) -> Bool {
-        guard member.supports(.directories), (try? preconditions(of: set).requireMovable()) != nil
+        guard member.isWeed, (try? preconditions(of: set).requireMovable()) != nil
         else { return false }
         // The move names its directory, so it need not wait until the server confirms a drain.
         return !map.isDrained(member.server)

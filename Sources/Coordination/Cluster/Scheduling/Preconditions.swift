@@ -17,7 +17,7 @@ struct Preconditions<Map: ClusterMap> {
     }
 
     func requireMovable() throws(Obstacle) {
-        if let legacy = set.members.first(where: { !$0.supports(.directives) }) {
+        if let legacy = set.members.first(where: { !$0.isWeed }) {
             throw Obstacle(.refused, legacy.server.lacksMoves)
         }
         try requireWhole()
@@ -70,7 +70,7 @@ struct Preconditions<Map: ClusterMap> {
                 "the replica on \(other.server.url) may differ from the members: see weed cluster status"
             )
         }
-        if set.row.mode == .compatibility, set.supports(.directives), set.members.count > 1 {
+        if set.row.mode == .compatibility, set.isWeed, set.members.count > 1 {
             throw set.row.hasDiverged
                 ? Obstacle(.refused, "its replicas differ: see weed volume merge \(set.id)")
                 : Obstacle(.busy, "its replicas are being compared")
@@ -98,7 +98,7 @@ struct Preconditions<Map: ClusterMap> {
         if set.members.count < set.quorum { try requireWhole() }
         try requireCompactable()
         guard set.isSettled else {
-            let older = set.members.first { !$0.server.supports(.directives) }
+            let older = set.members.first { !$0.server.isWeed }
             throw older.map { Obstacle(.refused, "\($0.server.lacksErasureCoding): upgrade it") }
                 ?? Obstacle(.busy, "its replicas are being compared")
         }
@@ -117,14 +117,12 @@ struct Preconditions<Map: ClusterMap> {
 }
 
 extension ConnectedServer {
-    /// The reason to give if the server is below ``ProtocolLevel/shards``.
-    var lacksErasureCoding: String {
-        "\(url) runs SeaweedFS or a release without erasure coding"
-    }
+    /// The reason why a server that runs SeaweedFS takes no part in erasure coding.
+    var lacksErasureCoding: String { "\(url) runs SeaweedFS, which lacks weed's erasure coding" }
 
-    /// The reason to give if the server is below ``ProtocolLevel/directives``.
+    /// The reason why the leader moves no replica from or to a server that runs SeaweedFS.
     var lacksMoves: String {
-        "\(url) does not support moves (it runs SeaweedFS or an earlier release): upgrade "
-            + "it, or use volume.move in the SeaweedFS shell"
+        "\(url) does not support moves (it runs SeaweedFS): upgrade it, or use volume.move in the "
+            + "SeaweedFS shell"
     }
 }

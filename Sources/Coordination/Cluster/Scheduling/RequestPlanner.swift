@@ -213,11 +213,11 @@ struct RequestPlanner<Map: ClusterMap> {
         guard let wanted else {
             let target = try planner.targets.choose(
                 for: set, staying: others, near: member.server.location.dataCenter,
-                mustComplete: false, level: .directives)
+                mustComplete: false)
             return planner.move(.move, member, of: set, to: target)
         }
         let target = try connected(wanted)
-        guard target.supports(.directives) else {
+        guard target.isWeed else {
             throw Obstacle(.refused, target.lacksMoves)
         }
         if let why = planner.targets.whyIneligible(target, for: set) {
@@ -304,10 +304,10 @@ struct RequestPlanner<Map: ClusterMap> {
             throw Obstacle(.notFound, "volume \(set.id) is not on \(try connected(key).url)")
         }
         let id = victim.directory
-        // Members on servers that take no directives, such as SeaweedFS, do not count as remaining.
+        // Members on SeaweedFS do not count as remaining.
         // An admin tool deletes them without asking the leader, so they may already be gone.
         let isLast = set.replicas.allSatisfy {
-            $0.role != .member || $0.directory == id || $0.server?.supports(.directives) == false
+            $0.role != .member || $0.directory == id || $0.server?.isWeed == false
         }
         // Nothing can be proven for a deleted volume, or for the last replica that a tool deletes.
         let rule = rule == .proof && (!set.isLive || (isTool && isLast)) ? .force : rule
@@ -383,10 +383,10 @@ struct RequestPlanner<Map: ClusterMap> {
         try planner.preconditions(of: set).requireAllMembers()
         var all = set.members
         if let key { all.append(try replica(on: key, of: set)) }
-        if let legacy = all.first(where: { !$0.supports(.directives) }) {
+        if let legacy = all.first(where: { !$0.isWeed }) {
             throw Obstacle(
                 .refused,
-                "\(legacy.server.url) runs SeaweedFS or an earlier release: upgrade it, or use "
+                "\(legacy.server.url) runs SeaweedFS: upgrade it, or use "
                     + "volume.check.disk in the SeaweedFS shell")
         }
         let isMember = set.members.contains { $0.server.key == key }

@@ -11,19 +11,20 @@ struct Targets<Map: ClusterMap> {
     /// The server must be in a location that the replication setting, or `relocation` if given,
     /// still needs. Servers in the data center `center` are preferred, and then emptier ones.
     ///
-    /// With `mustComplete`, this throws unless all other missing replicas could be placed too. Only
-    /// servers that support `level` are eligible, and only those in `centers` if that is given.
+    /// With `mustComplete`, this throws unless all other missing replicas could be placed too. SeaweedFS
+    /// is eligible only with `allowsSeaweedFS`, and only servers in `centers` are if that is given.
     /// The servers in `planned` are going to get a replica too. A refusal lists `otherReasons` first.
     func choose(
         for set: ReplicaSet, staying: [ObservedReplica], near center: String, mustComplete: Bool,
-        level: ProtocolLevel, toward relocation: Relocation? = nil, within centers: [String]? = nil,
+        allowsSeaweedFS: Bool = false, toward relocation: Relocation? = nil,
+        within centers: [String]? = nil,
         planned: [ConnectedServer] = [], otherReasons: [String] = []
     ) throws(Obstacle) -> ConnectedServer {
         let replication = set.row.replication
         let places = staying.map(\.server.location) + planned.map(\.location)
         let fit = replication.fit(places)
         let pool = planner.map.connectedServers.filter { server in
-            whyIneligible(server, for: set) == nil && server.supports(level)
+            whyIneligible(server, for: set) == nil && (allowsSeaweedFS || server.isWeed)
                 && centers?.contains(server.location.dataCenter) != false
                 && !planned.contains { $0.key == server.key }
         }
@@ -37,7 +38,7 @@ struct Targets<Map: ClusterMap> {
                 relocation != nil || fit + 1 == replication.copies
                 || replication.canComplete(places + [server.location], from: rest)
             let rank = (
-                completes ? 0 : 1, server.supports(.directives) ? 0 : 1,
+                completes ? 0 : 1, server.isWeed ? 0 : 1,
                 server.location.dataCenter == center ? 0 : 1
             )
             return (
@@ -55,7 +56,7 @@ struct Targets<Map: ClusterMap> {
                     !set.members.contains { $0.server.key == server.key }
                 }.map { server -> String in
                     if let reason = whyIneligible(server, for: set) { return reason }
-                    guard server.supports(level) else { return server.lacksMoves }
+                    guard allowsSeaweedFS || server.isWeed else { return server.lacksMoves }
                     return wanted.contains { $0.key == server.key }
                         ? "\(server.url) could take one replica, but the others would have no place"
                         : Targets.misplaced(server)
@@ -145,7 +146,7 @@ struct Targets<Map: ClusterMap> {
         let type = set.diskType
         if server.isSilent { return "\(url) is not responding" }
         if planner.map.isDrained(server) { return "\(url) is being drained" }
-        if !server.supports(.shards), set.isEncoded { return server.lacksErasureCoding }
+        if !server.isWeed, set.isEncoded { return server.lacksErasureCoding }
         if let objection = ReplicaNeeds.objection(
             to: server, at: url, holding: set.row.collection, planner.map.catalog)
         {
@@ -157,7 +158,7 @@ struct Targets<Map: ClusterMap> {
         }
         if let replica = set.replica(on: server.key) {
             let isReusable =
-                replica.supports(.directives) && set.isWhole && !planner.map.isDrained(replica)
+                replica.isWeed && set.isWhole && !planner.map.isDrained(replica)
                 && !set.row.isStranded(replica) && replica.diskType == type && !replica.isUnwritable
                 && set.leftovers.contains { $0.directory == replica.directory }
             return isReusable ? nil : "\(url) already has a replica"

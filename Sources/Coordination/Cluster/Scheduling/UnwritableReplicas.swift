@@ -63,7 +63,7 @@ struct UnwritableReplicas<Map: ClusterMap> {
         let center = member.server.location.dataCenter
         let target = try? planner.targets.choose(
             for: set, staying: set.members.filter { $0 !== member }, near: center,
-            mustComplete: true, level: .directives, within: [center])
+            mustComplete: true, within: [center])
         guard var job = target.map({ planner.move(.placement, member, of: set, to: $0) }) else {
             return nil
         }

@@ -92,8 +92,8 @@ package struct SiteKeeper: Sendable {
         overview.hasUnconvertedShards = catalog.directories.values.contains {
             $0.unconvertedVolumes.contains { !catalog.contains($0) }
         }
-        if let old = servers.first(where: { !$0.supports(.sites) }) {
-            overview.blocker = "\(old.url) runs SeaweedFS or an earlier release: upgrade it"
+        if let old = servers.first(where: { !$0.isWeed }) {
+            overview.blocker = "\(old.url) runs SeaweedFS: upgrade it"
         }
         overview.process = latest?.process ?? 0
         overview.fence = latest?.fence ?? 0

@@ -95,10 +95,9 @@ struct ContentChoice {
         }
         let outsider = fence.replicas.filter { $0.replica.server.key == change.mergeSource }
         let content = try await merge(trusted + outsider, into: (best, false), .merge, fence.epoch)
+        guard !areAllIncomplete else { return content }
         // Complete members may have been restored from snapshots and lack the latest changes, so
         // the later changes of the incomplete members are merged too.
-        guard !areAllIncomplete, best.replica.supports(.directories) else { return content }
-        // The complete members may have been restored from snapshots, and lack the latest changes.
         return try await merge(
             members.filter(\.isIncomplete), into: content, .mergeLater, fence.epoch)
     }

@@ -41,7 +41,7 @@ extension JobRun {
         var members: [ObservedReplica] = []
         for key in keys { members.append(try set.require(on: key)) }
         let directories = members.flatMap(\.server.directories).map(\.id)
-        let canFence = members.allSatisfy { $0.supports(.directives) }
+        let canFence = members.allSatisfy(\.isWeed)
         try await update { row throws(StepError) in
             guard row.stage == .creating else {
                 throw StepError(.stale, "volume \(id) was deleted")
@@ -83,7 +83,7 @@ extension JobRun {
         }
         let order = ServerOperation.copy(
             id, from: source.server.address, diskType: diskType,
-            isJoining: target.supports(.directives))
+            isJoining: target.isWeed)
         do throws(StepError) {
             try await call(order, on: target) { [self] bytes in
                 let size = source.localSize
@@ -188,7 +188,7 @@ extension JobRun {
     /// Members whose servers take no directives are told with a call of their own.
     func configure(_ replication: ReplicaPlacement) async throws(StepError) {
         for member in try currentReplicas().members
-        where member.info.replication != replication && !member.supports(.directives) {
+        where member.info.replication != replication && !member.isWeed {
             try await call(.configure(id, replication), on: member.server)
         }
         try await awaitReport { $0.members.allSatisfy { $0.info.replication == replication } }

@@ -84,9 +84,9 @@ extension JobRun {
         // A replica to be deleted may hold the only intact copy of a damaged file. `ReplicaGate`
         // can check that only if the replica is open and takes directives.
         let gateCanCheck =
-            leaving.count == directories.count && leaving.allSatisfy { $0.supports(.directives) }
+            leaving.count == directories.count && leaving.allSatisfy(\.isWeed)
         try await readAllRecords(
-            of: staying.filter { $0.supports(.directives) }, in: set, toleratesDamage: gateCanCheck)
+            of: staying.filter(\.isWeed), in: set, toleratesDamage: gateCanCheck)
         // Outside the epoch protocol, members may differ. Compare now, so that a replica with
         // unique files fails the job before it loses its membership.
         for replica in leaving where set.row[replica.directory] == .member && !set.canFence {
@@ -212,7 +212,7 @@ extension JobRun {
         }
         guard let replica = victim.observed, let epoch else {
             // A replica that was opened in the meantime has not been checked by the gate.
-            guard set.replica(in: directory)?.supports(.directives) != true else {
+            guard set.replica(in: directory)?.isWeed != true else {
                 throw StepError(.stale, "the replica on \(server.url) was opened again")
             }
             return try await delete(on: server, .replica)
@@ -225,7 +225,7 @@ extension JobRun {
     {
         let directory = victim.directory
         let epoch = try await update { $0.beginForcedRemoval(of: directory) }.epoch
-        guard let replica = victim.observed, replica.supports(.directives) else {
+        guard let replica = victim.observed, replica.isWeed else {
             return try await delete(on: server, .replica)
         }
         do throws(StepError) {

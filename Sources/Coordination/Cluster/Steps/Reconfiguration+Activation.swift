@@ -102,7 +102,7 @@ extension Reconfiguration {
                 hasDiverged: hasDiverged)
         }
         let members = (set.responsive + [added].compactMap(\.self))
-            .filter { $0.supports(.directives) && row[$0.directory] == .member }
+            .filter { $0.isWeed && row[$0.directory] == .member }
         try await activate(members, in: row.epoch) { member in
             // The leader sends the replication setting only if it changes, if the member has an
             // unconfirmed setting from `VolumeConfigure`, or if the member is new.

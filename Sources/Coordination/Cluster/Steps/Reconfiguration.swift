@@ -102,7 +102,7 @@ struct Reconfiguration: Sendable {
     }
 
     private var procedure: Procedure {
-        guard self.set.supports(.directives), added.map({ $0.supports(.directives) }) ?? true else {
+        guard self.set.isWeed, added?.isWeed ?? true else {
             return .editWithoutFence
         }
         if change.merges { return change.isLateMerge ? .mergeLateReplica : .merge }

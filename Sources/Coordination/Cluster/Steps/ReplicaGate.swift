@@ -37,7 +37,7 @@ struct ReplicaGate {
             }
             return nil
         }
-        guard replica.supports(.directives) else {
+        guard replica.isWeed else {
             // This server does not support directives, so a comparison must read every file. Skip
             // the comparison if this job has already made one at the replica's current size.
             if job.comparedSizes[directory] != replica.info.size {
@@ -103,7 +103,7 @@ struct ReplicaGate {
         let evidence = ReplicaEvidence(set)
         guard set.row.mode != .compatibility else { return true }
         guard set.hasSource, !evidence.doesMemberVouch else { return false }
-        for member in set.responsive where member.supports(.directives) {
+        for member in set.responsive where member.isWeed {
             if evidence.vouches(try await job.direct(member, .prepare).status) { return false }
         }
         return true
@@ -182,20 +182,17 @@ struct ReplicaGate {
         _ replica: ObservedReplica, with others: [ObservedReplica], _ set: ReplicaSet,
         isThorough: Bool
     ) async throws(StepError) -> UInt64 {
-        var count: UInt64 = 0
-        let haveFingerprints = (others + [replica]).allSatisfy { $0.supports(.directives) }
-        if haveFingerprints {
+        let count: UInt64
+        if (others + [replica]).allSatisfy(\.isWeed) {
             try await job.prepare(others + [replica])
             count = try await job.direct(replica, .compare(with: others.compactMap { $0.peer() }))
                 .files
-        }
-        // Release 0.2 leaves deletes out of its count, so compare its index as well.
-        if count == 0, !haveFingerprints || !replica.supports(.shards) {
+        } else {
             let audit = LegacyComparison(
                 volume: set.name,
                 others: others.map(\.server.address),
                 isMember: set.row[replica.directory] == .member,
-                isThorough: isThorough && !haveFingerprints)
+                isThorough: isThorough)
             count = try await job.call(.countUniqueFiles(audit), on: replica.server).files
         }
         job.updateNote {

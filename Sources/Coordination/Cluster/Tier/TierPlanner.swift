@@ -54,9 +54,7 @@ struct TierPlanner<Map: ClusterMap> {
     ///
     /// Its later files would stay on the disks, and its deleted ones in the bucket.
     private func mayResume(_ member: ObservedReplica, insteadOfCompacting: Bool) -> Bool {
-        guard member.server.supports(.resumedUploads),
-            let size = set.row.encodings.lastUpload?.baseSize
-        else { return false }
+        guard let size = set.row.encodings.lastUpload?.baseSize else { return false }
         let added = member.info.size - min(size, member.info.size)
         return max(added, insteadOfCompacting ? member.info.deletedByteCount : 0)
             <= max(size / 10, 64 << 10)
@@ -100,6 +98,6 @@ extension ConnectedServer {
     /// The message for a server that cannot reach a bucket, with its remedy.
     var lacksObjectStore: String {
         "\(url) has no object store: "
-            + (supports(.sites) ? "add [tier] to its security.toml" : "upgrade it")
+            + (isWeed ? "add [tier] to its security.toml" : "upgrade it")
     }
 }

@@ -29,16 +29,17 @@ struct UploadRun: Sendable {
                 resumed.encoding, from: resumed.source, isResumed: true)
         }
         let new = job.environment.newEncoding(nil)
-        let described = try await describe(new, on: source)
-        return try await BaseRun(job).write(described ?? new, from: source)
+        guard let described = try await describe(new, on: source) else {
+            throw StepError(.failed, "the server has not described the upload of volume \(job.id)")
+        }
+        return try await BaseRun(job).write(described, from: source)
     }
 
-    /// Returns `nil` if the member has other bytes, or runs a release that cannot tell.
+    /// Returns `nil` if the member has other bytes.
     private func describe(_ encoding: Encoding, on directory: DirectoryID) async throws(StepError)
         -> Encoding?
     {
         let (_, member, openID) = try await BaseRun(job).awaitSource(in: directory)
-        guard member.server.supports(.resumedUploads) else { return nil }
         return try await ShardRun(job).perform(
             .describeUpload(job.id, encoding, openID), on: member.server
         ).encoding

@@ -15,11 +15,6 @@ package final class TierWriter: Sendable {
     /// The number of parts that are in memory and under way at a time.
     private let lanes: Int
     private let plans = Mutex<[VolumeID: UploadPlan]>([:])
-    /// The encodings without a checksum, as a leader of release 0.5 sends them, whose upload has begun.
-    ///
-    /// They need not be stored: a request from before a restart names an old open id, and is
-    /// refused for that.
-    private let begun = Mutex<Set<EncodingID>>([])
 
     package init(partBytes: UInt32 = 16 << 20, lanes: Int = 4) {
         self.partBytes = partBytes
@@ -39,15 +34,15 @@ package final class TierWriter: Sendable {
         return try plan(encoding, from: volume, openID, progress)?.plan.encoding
     }
 
-    /// Stores the parts that the bucket lacks, and returns the complete encoding.
+    /// Stores the parts that the bucket lacks, for an encoding that `describe` has completed.
     func upload(
         _ volume: Volume, openedAs openID: OpenID, as encoding: Encoding, to store: any TierStore,
         _ progress: ShardProgress
     ) throws -> Encoding {
         let folder = TierFolder(volume: volume.id, encoding: encoding.id)
-        // A duplicate request could find a longer data file, and must not replace any part.
-        guard encoding.isComplete || begun.withLock({ $0.insert(encoding.id).inserted }) else {
-            throw StepError(.stale, "\(folder.prefix) was written by an earlier request")
+        // Without the checksum, a duplicate request could find a longer data file, and replace parts.
+        guard encoding.isComplete else {
+            throw StepError(.refused, "the upload to \(folder.prefix) has no checksum")
         }
         do {
             guard let (plan, snapshot) = try plan(encoding, from: volume, openID, progress) else {

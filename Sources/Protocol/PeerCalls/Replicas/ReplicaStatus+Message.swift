@@ -75,21 +75,20 @@ extension ReplicaStatus {
 }
 
 extension MasterPb_Heartbeat {
-    /// The sender's protocol level.
+    /// The sender's protocol level; it is meaningless if the sender ``isTooOld``.
     ///
-    /// It is also sent as two flags, which are all that earlier releases read.
+    /// A later release can do all that this one can, so an unknown level counts as the current one.
     package var level: ProtocolLevel {
-        get {
-            guard takesDirectives else { return .basic }
-            return max(
-                storesShards ? .shards : .directives,
-                ProtocolLevel(message: protocolLevel) ?? .current)
-        }
+        get { takesDirectives ? ProtocolLevel(message: protocolLevel) ?? .current : .basic }
         set {
-            takesDirectives = newValue >= .directives
-            storesShards = newValue >= .shards
+            takesDirectives = newValue > .basic
             protocolLevel = UInt32(newValue.rawValue)
         }
+    }
+
+    /// Whether the sender runs weed, at a level that this release no longer works with.
+    package var isTooOld: Bool {
+        takesDirectives && protocolLevel < ProtocolLevel.oldestAccepted.rawValue
     }
 
     /// The replica statuses from the heartbeat's full volume list and its list of changed volumes.

@@ -161,7 +161,7 @@ package struct Reconciliation: Sendable, Hashable {
         /// Merges from incomplete sources only what is later than everything that the replica has.
         ///
         /// The replica lacks such a change if its disk was restored. Any other difference may come
-        /// from the sources' gaps. This rule needs ``ProtocolLevel/directories``.
+        /// from the sources' gaps.
         case mergeLater = 2
     }
 

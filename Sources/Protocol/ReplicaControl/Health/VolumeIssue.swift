@@ -122,7 +122,7 @@ package struct VolumeIssue: Sendable, Hashable {
 
 /// Why a volume is in compatibility mode.
 package enum CompatibilityCause: String, Sendable, CaseIterable {
-    /// A member runs SeaweedFS or an earlier release.
+    /// A member runs SeaweedFS.
     case legacyServer
     case diverged
     case missingMember

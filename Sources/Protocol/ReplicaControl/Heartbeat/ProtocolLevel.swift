@@ -1,23 +1,18 @@
 /// What the leader can ask of a volume server; each level includes the lower ones.
+///
+/// A release that adds a call adds a level, and drops those below the previous release's. The raw
+/// values are sent in heartbeats.
 package enum ProtocolLevel: UInt8, Sendable, Comparable {
-    /// SeaweedFS's own calls, which are all that it and release 0.1 understand.
-    case basic
-    /// Release 0.2: the server executes directives, and reports a ``ReplicaStatus`` for each volume.
-    case directives
-    /// Release 0.3: the server holds shards and thin replicas, and keeps `.replica` files.
-    case shards
-    /// Release 0.4: the server reports room by directory, moves replicas between its directories,
-    /// and stores each ``ProtectionGoal``.
-    case directories
-    /// Release 0.5: the server obeys a ``SiteState``, and takes part in a mirror.
-    case sites
-    /// Release 0.6: the server describes an upload to the tier before it begins, and can resume it.
-    case resumedUploads
-    /// Release 0.6: the server serves S3 gateways, and protects the files of buckets.
-    case buckets
+    /// The server understands only SeaweedFS's own calls.
+    case basic = 0
+    /// The server executes directives, reports a ``ReplicaStatus`` for each volume, and takes part
+    /// in erasure coding, the tier, mirrors and buckets. Release 0.7 has this level.
+    case buckets = 6
 
     /// The level of this release.
     package static let current = ProtocolLevel.buckets
+    /// The lowest level at which the leader accepts a server that runs weed.
+    package static let oldestAccepted = ProtocolLevel.buckets
 
     package static func < (one: ProtocolLevel, other: ProtocolLevel) -> Bool {
         one.rawValue < other.rawValue
@@ -30,5 +25,8 @@ package protocol ProtocolPeer {
 }
 
 extension ProtocolPeer {
-    package func supports(_ wanted: ProtocolLevel) -> Bool { level >= wanted }
+    /// Whether the leader can use weed's calls, and not only those of SeaweedFS.
+    ///
+    /// For a replica, this is `false` until its server has reported its status.
+    package var isWeed: Bool { level > .basic }
 }

@@ -61,7 +61,6 @@ public struct MasterPb_Heartbeat: WireMessage {
     public var peerFailures: [String: String] = [:]
     public var keyMarks: [UInt32] = []
     public var isReloadFailing = false
-    public var storesShards = false
     public var shards: [VolumeServerPb_ShardStatus] = []
     public var removedShards: [VolumeServerPb_ShardID] = []
     public var clockLeadSeconds: Int64 = 0
@@ -132,7 +131,6 @@ public struct MasterPb_Heartbeat: WireMessage {
         case 1012: try reader.read(&peerFailures)
         case 1013: try reader.read(&keyMarks)
         case 1014: try reader.read(&isReloadFailing)
-        case 1015: try reader.read(&storesShards)
         case 1016: try reader.read(&shards)
         case 1017: try reader.read(&removedShards)
         case 1018: try reader.read(&clockLeadSeconds)
@@ -197,7 +195,6 @@ public struct MasterPb_Heartbeat: WireMessage {
         writer.write(1012, peerFailures)
         writer.write(1013, keyMarks)
         writer.write(1014, isReloadFailing)
-        writer.write(1015, storesShards)
         writer.write(1016, shards)
         writer.write(1017, removedShards)
         writer.write(1018, clockLeadSeconds)
