@@ -74,8 +74,6 @@ package enum ServerOperation: Sendable, Hashable {
     /// Deletes a volume; fails with ``StepError/Kind/notFound`` if the server does not have it.
     case delete(VolumeID, DeletionScope)
     case configure(VolumeID, ReplicaPlacement)
-    /// Resumes the writes that a leader of an earlier release paused in order to move the volume.
-    case resume(VolumeID)
     case countUniqueFiles(LegacyComparison)
     case measureGarbage(VolumeID)
     case compact(VolumeID)

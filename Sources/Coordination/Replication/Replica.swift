@@ -119,7 +119,7 @@ final class Replica: Sendable {
     }
 
     /// Returns whether a volume accepts changes without the leader activating it: it has a single
-    /// replica, and is not sealed (blocked for writes by a move or a fence).
+    /// replica, and is not sealed by a `.held` file.
     static func isAlone(_ volume: Volume) -> Bool {
         volume.hold != .sealed && volume.replication.copies == 1
     }

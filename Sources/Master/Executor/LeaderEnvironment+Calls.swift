@@ -11,13 +11,11 @@ extension LeaderEnvironment {
         _ call: ServerOperation, on server: ConnectedServer,
         progress: @escaping @Sendable (UInt64) -> Void
     ) async throws(StepError) -> CallResult {
-        let (link, term) = try change {
-            ($0.topology.servers[server.key]?.link, $0.leader?.term.term ?? 0)
-        }
+        let link = try change { $0.topology.servers[server.key]?.link }
         guard let peer = link?.peer else { throw StepError(.unreachable, "it has disconnected") }
         @Sendable func send() async -> Outcome {
             do throws(PeerError) {
-                return .success(try await peer.call(call, term: term, progress: progress))
+                return .success(try await peer.call(call, progress: progress))
             } catch {
                 return .failure(error)
             }

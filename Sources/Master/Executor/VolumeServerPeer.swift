@@ -7,11 +7,11 @@ package import ReplicaControl
 ///
 /// `RemoteVolumeServer` makes them over gRPC; tests substitute a server in memory.
 package protocol VolumeServerPeer: Sendable {
-    /// Performs one operation for the leader of the Raft term `term`.
+    /// Performs one operation for the leader.
     ///
     /// During a copy or a compaction, `progress` receives the number of bytes that are done.
     func call(
-        _ call: ServerOperation, term: UInt64, progress: @escaping @Sendable (UInt64) -> Void
+        _ call: ServerOperation, progress: @escaping @Sendable (UInt64) -> Void
     ) async throws(PeerError) -> CallResult
 
     /// Performs an operation on shards, whose errors are more specific than those of `call`.

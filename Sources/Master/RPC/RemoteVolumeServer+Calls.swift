@@ -8,7 +8,7 @@ import WireMessages
 
 extension RemoteVolumeServer: VolumeServerPeer {
     func call(
-        _ call: ServerOperation, term: UInt64, progress: @escaping @Sendable (UInt64) -> Void
+        _ call: ServerOperation, progress: @escaping @Sendable (UInt64) -> Void
     ) async throws(PeerError) -> CallResult {
         var result = CallResult()
         switch call {
@@ -24,7 +24,6 @@ extension RemoteVolumeServer: VolumeServerPeer {
             try await deleteVolume(
                 id, onlyEmpty: scope == .emptyReplica, keepsDuplicate: scope == .replica)
         case .configure(let id, let replication): try await configure(id, replication)
-        case .resume(let id): try await hold(id, .resume, term: term)
         case .countUniqueFiles(let comparison):
             result.files = try await countUniqueFiles(comparison)
         case .measureGarbage(let id): result.garbage = try await vacuumCheck(id)

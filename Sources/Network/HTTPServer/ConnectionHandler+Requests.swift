@@ -128,7 +128,6 @@ extension ConnectionHandler {
     private func startExchange() {
         requestID &+= 1
         phase = .serving
-        subject = 0
         isHead = false
         method = .other
         if shared.counter != nil || shared.unmetered.requests % RequestMeter.sampling == 0 {

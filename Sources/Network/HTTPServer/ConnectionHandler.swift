@@ -52,8 +52,6 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
 
     // The request being served.
     var requestID: UInt64 = 0
-    /// The request handler's tag for counting in-flight requests; see ``Exchange/subject``.
-    var subject: UInt64 = 0
     var isHead = false
     var method = MethodCode.other
     /// The start time of the request, recorded only for ``LoopContext/traffic``.

@@ -32,7 +32,6 @@ public final class Exchange: @unchecked Sendable {
         if connection !== self.connection { self.connection = connection }
         self.id = id
         hasResponded = false
-        wasDelayed = false
     }
 
     /// Ends the exchange and returns true if the handler did not respond.
@@ -71,27 +70,13 @@ public final class Exchange: @unchecked Sendable {
     /// Whether the request came over TLS.
     public var isEncrypted: Bool { connection.connection.isEncrypted }
 
-    /// A tag, such as a volume id, by which ``HTTPServer/underWay(_:)`` counts in-flight requests.
-    public var subject: UInt64 {
-        get { isConnected ? connection.subject : 0 }
-        set { if isConnected { connection.subject = newValue } }
-    }
-
     /// Whether the client is still connected.
     public var isConnected: Bool { connection.isCurrent(id) }
 
     /// A flag that is set when the client closes its side of the connection.
     ///
-    /// The server notices the close only after reading the body, or in `lookForInputEnd()`.
+    /// The server notices the close only after reading the body.
     package var inputEnd: InputEnd { connection.inputEnd }
-
-    /// Polls the socket and sets `inputEnd` if the client has closed, even if input is unread.
-    package func lookForInputEnd() {
-        if isConnected, connection.connection.hasPeerClosed { inputEnd.note() }
-    }
-
-    /// Whether the request had to wait before its body was read; set by the request handler.
-    package var wasDelayed = false
 
     // MARK: - The response
 

@@ -70,13 +70,6 @@ public final class HTTPServer: Sendable {
         return sum
     }
 
-    /// Returns the number of in-flight requests that were tagged with this ``Exchange/subject``.
-    ///
-    /// The count covers all requests that reached a handler before this call, on any loop.
-    public func underWay(_ subject: UInt64) async -> Int {
-        await ask { $0.underWay(subject) }.reduce(0, +)
-    }
-
     /// Runs `question` on each event loop in sequence and returns the results.
     private func ask<Response: Sendable>(
         _ question: @escaping @Sendable (LoopContext) -> Response

@@ -169,11 +169,6 @@ final class LoopContext {
         for then in waiting { then() }
     }
 
-    /// Returns the number of in-flight requests on this loop that are tagged with `subject`.
-    func underWay(_ subject: UInt64) -> Int {
-        connections.count { $0.phase == .serving && $0.subject == subject }
-    }
-
     /// Records the latency of a request that was timed.
     func count(_ method: MethodCode, _ status: Int, nanoseconds: UInt64) {
         unmetered.latency.add(nanoseconds: nanoseconds)

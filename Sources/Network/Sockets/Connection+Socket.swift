@@ -144,14 +144,6 @@ extension Connection {
     /// Whether the peer has a loopback address.
     public var isFromLoopback: Bool { peer.address.isLoopback }
 
-    /// Whether the peer has closed its output, even if unread bytes remain in the socket.
-    package var hasPeerClosed: Bool {
-        // `EPOLLRDHUP` has the same value as `POLLRDHUP`.
-        var request = pollfd(fd: descriptor, events: Int16(EPOLLRDHUP.rawValue), revents: 0)
-        guard script == nil, !isClosed else { return isClosed }
-        return unsafe poll(&request, 1, 0) > 0
-    }
-
     /// The peer's port.
     public var remotePort: Int { Int(peer.port) }
 

@@ -136,20 +136,6 @@ package struct RemoteVolumeServer: Sendable {
         return (response.isReadOnly, response.volumeSize)
     }
 
-    /// Pauses, seals or resumes a volume's writes, according to `step`.
-    ///
-    /// `term` is this leader's Raft term. The server refuses if it has recently seen a later term
-    /// for the volume.
-    package func hold(_ id: VolumeID, _ step: HoldStep, term: UInt64) async throws(PeerError) {
-        _ = try await channels.call(
-            address, timeout: Self.changeTimeout, Methods.volumeHold,
-            .with {
-                $0.volumeID = id
-                $0.step = step.rawValue
-                $0.term = term
-            })
-    }
-
     /// Discards a volume's compacted copy.
     package func vacuumCleanup(_ id: VolumeID) async throws(PeerError) {
         _ = try await channels.call(

@@ -13,7 +13,6 @@ import Replication
 package final class CompatibilityReplicator: Sendable {
     package let hintLog: HintLog
     package let replayer: HintReplayer
-    package let pause: WritePause
     let directories: Directories
     let locationCache: LocationCache
     let peers: PeerClient
@@ -36,9 +35,6 @@ package final class CompatibilityReplicator: Sendable {
         replayer = HintReplayer(
             hintLog: hintLog, directories: directories, replicas: replicas,
             locationCache: locationCache, peers: peers, logger: logger, every: replaySeconds)
-        pause = WritePause(
-            directories: directories, replicas: replicas, locationCache: locationCache,
-            replayer: replayer)
     }
 
     /// Applies a client's change to all replicas, with this server as the coordinator.

@@ -2,7 +2,7 @@ import Access
 import HTTPClient
 package import HTTPServer
 package import Log
-package import Model
+import Model
 public import Needles
 package import Pages
 import PeerCalls
@@ -337,12 +337,6 @@ public final class VolumeService: Sendable {
     /// Mounts volumes added to the data directories since startup, and returns a message for each.
     public func loadNewVolumes() async throws -> [String] {
         try await directories.shared.run { [store] in try store.mountNew() }
-    }
-
-    /// Stops or resumes writes to a volume that is being moved; see ``WritePause``.
-    package func hold(_ id: VolumeID, _ step: HoldStep, term: UInt64) async throws(PeerError) {
-        let server = state.withLock { $0.server }
-        try await compatibility.pause.hold(id, step, term: term, server: server)
     }
 
     package var isHealthy: Bool {

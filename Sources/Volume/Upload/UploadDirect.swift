@@ -23,7 +23,6 @@ extension WriteHandler {
             case let budget = directories[volume].budget,
             budget.take(Int(length), leaving: budget.headroom)
         else { return false }
-        exchange.subject = UInt64(fileID.volume)
         let upload = DirectUpload(
             self, request, exchange, fileID, volume, budget, reserved: Int(length))
         if let body = exchange.takeArrivedBody() {

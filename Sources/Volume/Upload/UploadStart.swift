@@ -23,13 +23,6 @@ extension WriteHandler {
         guard let volume = store.volume(fileID.volume) else {
             return noVolume(request, exchange, fileID.volume)
         }
-        guard
-            !deferIfPaused(
-                request, exchange, for: volume, isReplicate: head.isReplicate,
-                { [self] in
-                    upload(request, exchange, fileID, limits: limits)
-                })
-        else { return }
         let limit = head.ttl.isNone || head.isReplicate ? .none : volume.info.ttl
         if !limit.isNone, head.ttl.seconds > limit.seconds {
             // A file cannot outlive its volume, which is deleted when the volume's TTL expires.

@@ -19,8 +19,6 @@ package struct ChangeClient: Sendable {
 
     private let inputEnd: InputEnd?
     private let stopwatch = Stopwatch()
-    /// Whether the request used up its ``grace`` period before its body was read.
-    private var wasDelayed = false
     /// What has passed the client's body on to the other members while it arrived.
     var relay: BodyRelay?
 
@@ -31,26 +29,11 @@ package struct ChangeClient: Sendable {
     package init(_ inputEnd: InputEnd? = nil) { self.inputEnd = inputEnd }
 
     /// Starts watching the client of a fully received request; called on the request's event loop.
-    package init(_ exchange: Exchange) {
-        inputEnd = exchange.inputEnd
-        guard exchange.wasDelayed else { return }
-        wasDelayed = true
-        exchange.lookForInputEnd()
-    }
+    package init(_ exchange: Exchange) { inputEnd = exchange.inputEnd }
 
     var hasGivenUp: Bool {
-        let waited = stopwatch.elapsed + (wasDelayed ? ChangeClient.grace : .zero)
+        let waited = stopwatch.elapsed
         return waited > ChangeClient.limit
             || (waited >= ChangeClient.grace && inputEnd?.isReached == true)
-    }
-}
-
-extension Exchange {
-    /// Marks the request as delayed if it waited long before its body was read.
-    ///
-    /// The client may have disconnected unnoticed meanwhile, because end-of-stream follows the
-    /// unread body. A delayed request therefore gets no ``ChangeClient/grace`` period.
-    func noteWait(since start: ContinuousClock.Instant) {
-        if .now - start >= ChangeClient.grace { wasDelayed = true }
     }
 }

@@ -26,13 +26,6 @@ extension WriteHandler {
         if case .replica(version: nil) = mutation.origin, replicas.usesEpochs(volume) {
             mutation.origin = .client(hops: 0)
         }
-        guard
-            !deferIfPaused(
-                request, exchange, for: volume, isReplicate: !mutation.isFromClient,
-                { [self] in
-                    delete(request, exchange, id)
-                })
-        else { return }
         mutation.client = ChangeClient(exchange)
         let deleteFile = { @Sendable [self, mutation] in
             path.submit(mutation, to: volume, on: exchange.loop) {

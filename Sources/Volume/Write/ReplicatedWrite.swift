@@ -71,6 +71,11 @@ final class ReplicatedWrite: Change {
             admission.end()
             return finish(.failure(.busy("volume \(volume.id) is in compatibility mode")))
         }
+        // The other replicas get the change at once, and would apply what this one has to refuse.
+        guard volume.hold != .sealed else {
+            admission.end()
+            return finish(.failure(.local(.moving(volume.id))))
+        }
         let count = volume.replication.copies
         guard count > 1 else {
             return path.applyAlone(mutation, to: volume, admission) { self.finish($0) }

@@ -45,43 +45,6 @@ package final class WriteHandler: Responder, Sendable {
         crossOriginUploadLines = Array(first.utf8) + CrossOrigin.originLines + Array(last.utf8)
     }
 
-    /// Defers a request if a move has paused the volume's writes, and returns whether it did.
-    ///
-    /// `again` is called when writes resume. If they do not resume in time, the request fails with
-    /// 503. A change replicated by another server (`isReplicate`) is never deferred. Call this
-    /// before reading the body.
-    func deferIfPaused(
-        _ request: HTTPRequest, _ exchange: Exchange, for volume: Volume, isReplicate: Bool,
-        _ again: @escaping () -> Void
-    ) -> Bool {
-        // `WritePause` waits for the requests tagged with the volume's id. Tag this one first, so
-        // that a pause that begins just after the check still waits for it.
-        exchange.subject = UInt64(volume.id)
-        guard !isReplicate, path.compatibility.pause.isPaused(volume) else { return false }
-        exchange.subject = 0
-        wait(request, exchange, volume.id, until: .now + WritePause.timeout, again)
-        return true
-    }
-
-    private func wait(
-        _ request: HTTPRequest, _ exchange: Exchange, _ id: VolumeID,
-        until end: ContinuousClock.Instant, _ again: @escaping () -> Void
-    ) {
-        exchange.loop.after(WritePause.pollInterval) { [self] in
-            guard exchange.isConnected else { return }
-            exchange.noteWait(since: end - WritePause.timeout)
-            guard store.volume(id).map(path.compatibility.pause.isPaused) ?? false else {
-                return again()
-            }
-            guard ContinuousClock.now < end else {
-                counters.count(counters.failures)
-                let error = NeedleError.moving(id).description
-                return respond(exchange, to: request, 503, error: error, retryAfter: 1)
-            }
-            wait(request, exchange, id, until: end, again)
-        }
-    }
-
     /// Checks that a volume in compatibility mode has enough replicas, and then calls `receive` to
     /// read the upload.
     ///

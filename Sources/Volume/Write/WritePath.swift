@@ -91,7 +91,6 @@ package final class WritePath: Sendable {
     /// A client's change is forwarded if the volume is not on this server.
     package func submit(_ mutation: Mutation) async -> Mutation.Outcome {
         let id = mutation.id.volume
-        if mutation.isFromClient { await compatibility.pause.waitUntilResumed(id) }
         switch store.lookup(id) {
         case .open(let volume): return await submit(mutation, to: volume)
         case .absent where mutation.isFromClient, .outOfReach where mutation.isFromClient:

@@ -250,15 +250,6 @@ struct ManagedCluster: Sendable {
         #expect(cluster.servers[1].ids == [3])
     }
 
-    @Test func theHoldOfAnEarlierReleaseIsEnded() async throws {
-        let core = try await makeCore()
-        let server = FakeServer("s:1")
-        server.add(VolumeInfo(id: 3))
-        server.state.withLock { $0.held = [3] }
-        try await core.report(server.report, from: server)
-        await settled { server.calls == ["resume 3"] }
-    }
-
     @Test func aVolumeThatStaysEmptyForItsTTLIsRetired() throws {
         var topology = Topology(volumeSizeLimit: 1 << 20, acceptedVolumeID: 10)
         let server = FakeServer("s:1")

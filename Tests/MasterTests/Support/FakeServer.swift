@@ -21,8 +21,6 @@ final class FakeServer: VolumeServerPeer {
         var running = 0
         var mostRunning = 0
         var space: [String: DiskSpace] = [:]
-        /// Volumes whose changes wait.
-        var held: Set<VolumeID> = []
         var takesDirectives = false
         var statuses: [VolumeID: ReplicaStatus] = [:]
         var absences: [VolumeID: Absence] = [:]
@@ -73,7 +71,6 @@ final class FakeServer: VolumeServerPeer {
                 DirectorySlots(diskType: $0, maxVolumes: $1)
             },
             volumes: state.volumes.values.sorted { $0.id < $1.id })
-        report.condition.heldVolumes = state.held
         report.directoryPaths = slots.keys.sorted().map { "/data\($0)" }
         report.directoryIDs = slots.keys.sorted().map { "\(id)\($0)" }
         report.diskSpace = state.space
@@ -108,7 +105,7 @@ final class FakeServer: VolumeServerPeer {
     }
 
     func call(
-        _ call: ServerOperation, term: UInt64, progress: @escaping @Sendable (UInt64) -> Void
+        _ call: ServerOperation, progress: @escaping @Sendable (UInt64) -> Void
     ) async throws(PeerError) -> CallResult {
         var result = CallResult()
         switch call {
@@ -119,11 +116,6 @@ final class FakeServer: VolumeServerPeer {
         case .delete(let id, _): try await deleteVolume(id)
         case .configure(let id, let replication):
             update { $0.volumes[id]?.replication = replication }
-        case .resume(let id):
-            update { state in
-                state.calls.append("resume \(id)")
-                state.held.remove(id)
-            }
         case .countUniqueFiles(let comparison):
             result.files = try await countUniqueFiles(comparison)
         case .measureGarbage(let id): result.garbage = state.withLock { $0.garbage[id] ?? 0 }

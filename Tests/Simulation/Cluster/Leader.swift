@@ -376,7 +376,7 @@ extension ServerOperation {
         case .create(let info, _, _): info.id
         case .shards(let operation): operation.volume
         case .countUniqueFiles(let comparison): comparison.volume.id
-        case .copy(let id, _, _, _), .delete(let id, _), .configure(let id, _), .resume(let id),
+        case .copy(let id, _, _, _), .delete(let id, _), .configure(let id, _),
             .measureGarbage(let id), .compact(let id),
             .commitCompaction(let id), .discardCompaction(let id):
             id

@@ -120,7 +120,6 @@ extension Server {
             }
             try remove(id, isForced: onlyEmpty || permit?.isForced == true)
         case .configure(let id, let replication): try volume(id).configure(replication)
-        case .resume(let id): try volume(id).resume()
         case .countUniqueFiles(let comparison):
             return CallResult(files: try countUniqueFiles(comparison.volume.id, comparison.others))
         case .measureGarbage(let id):

@@ -91,7 +91,7 @@ final class ModelJob {
             guard try rewrite(members, onto: base(target)) else { return true }
         case .erasure(let step): try perform(step)
         case .plan(let goal): return try plan(goal)
-        case .catchUp, .prepare, .heal, .audit, .compare, .verify, .configure, .resume, .pause:
+        case .catchUp, .prepare, .heal, .audit, .compare, .verify, .configure, .pause:
             break
         }
         steps.removeFirst()

@@ -11,7 +11,7 @@ package struct NoPeer: VolumeServerPeer {
     package init() {}
 
     package func call(
-        _: ServerOperation, term: UInt64, progress: @escaping @Sendable (UInt64) -> Void
+        _: ServerOperation, progress: @escaping @Sendable (UInt64) -> Void
     )
         async throws(PeerError) -> CallResult
     { throw Self.refusal }

@@ -160,40 +160,6 @@ import ReplicaControl
         }
     }
 
-    @Test func anUploadThatWasAbandonedWhileItsSpoolWaitedIsDropped() async throws {
-        try await run(timeout: .seconds(3600)) { server, _ in
-            let connection = try await server.connect()
-            let head = "PUT /4,01637037d6 HTTP/1.1\r\nHost: test\r\nTransfer-Encoding: chunked"
-            let body = "48000\r\n\(String(repeating: "a", count: 0x48000))\r\n0\r\n\r\n"
-            try await connection.send(Array("\(head)\r\n\r\n\(body)".utf8))
-            try await Task.sleep(for: .milliseconds(500))
-            connection.close()
-            try await Task.sleep(for: .seconds(2))
-            disk.stall(nil)
-            while server.service.counters.failures.load(ordering: .relaxed) == 0,
-                try await server.send("GET", "/4,01637037d6").body == [1]
-            {
-                try await Task.sleep(for: .milliseconds(20))
-            }
-            #expect(try await server.send("GET", "/4,01637037d6").body == [1])
-        }
-    }
-
-    @Test func anUploadThatWasAbandonedWhileItsVolumeWasHeldIsDropped() async throws {
-        try await ServiceFixture.run { server in
-            let volume = try #require(server.service.store.volume(3))
-            volume.holdChanges()
-            let connection = try await server.connect()
-            let head = "PUT /3,01637037d6 HTTP/1.1\r\nHost: test\r\nContent-Length: 1\r\n\r\n"
-            try await connection.send(Array("\(head)a".utf8))
-            connection.close()
-            try await Task.sleep(for: .seconds(3))
-            try volume.resume()
-            try await Task.sleep(for: .milliseconds(200))
-            #expect(try await server.send("GET", "/3,01637037d6").status == 404)
-        }
-    }
-
     @Test func aStopLeavesAStalledDirectoryBehind() async throws {
         try await run(timeout: .seconds(2)) { server, stalled in
             _ = await master.report { $0.condition.problems.texts[stalled] != nil }

@@ -118,16 +118,13 @@ import WireMessages
                 _ in
             }
             #expect(try cluster.status(1).base == encoding)
-            try await fixture.channels.stream(fixture.peer(2).address) { client in
-                let request = VolumeServerPb_VolumeCopyRequest.with {
-                    $0.volumeID = 3
-                    $0.sourceDataNode = source.long
-                    $0.isMoving = true
-                }
-                try await client.serverStreaming(Pb.volumeCopy, request) {
-                    for try await _ in $0 {}
-                }
+            // The scripted master adds no replica, so the call fails, but the copy is kept.
+            let error = await #expect(throws: PeerError.self) {
+                try await fixture.peer(2).copyVolume(
+                    3, from: source, diskType: "", isJoining: false
+                ) { _ in }
             }
+            #expect(error?.description.contains("the copy is kept") == true)
             #expect(try cluster.status(2).base == nil)
             #expect(try cluster.stored(2, small)?.data == content)
             #expect(try cluster.stored(2, large) == nil)

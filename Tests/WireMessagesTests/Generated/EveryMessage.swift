@@ -200,8 +200,6 @@ let everyMessage: [String: any WireMessage.Type] = [
     "volume_server_pb.VolumeEcBlobDeleteResponse": VolumeServerPb_VolumeEcBlobDeleteResponse.self,
     "volume_server_pb.VolumeEcShardReadRequest": VolumeServerPb_VolumeEcShardReadRequest.self,
     "volume_server_pb.VolumeEcShardReadResponse": VolumeServerPb_VolumeEcShardReadResponse.self,
-    "volume_server_pb.VolumeHoldRequest": VolumeServerPb_VolumeHoldRequest.self,
-    "volume_server_pb.VolumeHoldResponse": VolumeServerPb_VolumeHoldResponse.self,
     "volume_server_pb.VolumeIncrementalCopyRequest": VolumeServerPb_VolumeIncrementalCopyRequest.self,
     "volume_server_pb.VolumeIncrementalCopyResponse": VolumeServerPb_VolumeIncrementalCopyResponse.self,
     "volume_server_pb.VolumeInfo": VolumeServerPb_VolumeInfo.self,

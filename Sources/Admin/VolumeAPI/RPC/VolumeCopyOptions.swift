@@ -7,18 +7,10 @@ import WireMessages
 
 /// The options and progress of a `VolumeCopy` call, which makes this server fetch a volume.
 final class VolumeCopyOptions: Sendable {
-    /// How many bytes the copy of a moving volume may lag behind its source; a later
-    /// `VolumeTailReceiver` call fetches the rest.
-    static let moveLagBytes: UInt64 = 8 << 20
-
     /// The rate limit; 0 for none.
     let bytesPerSecond: Int64
     /// Whether the copy may lack the latest writes, because the leader will bring it up to date.
     let mayLag: Bool
-    /// Whether the copy is part of a move that catches up through `VolumeTailReceiver`.
-    ///
-    /// Only a leader that keeps no catalog moves volumes this way.
-    let isMoving: Bool
     /// Whether this server must ask the leader to make the copy a member, because an admin tool
     /// requested the copy.
     let asksToJoin: Bool
@@ -30,22 +22,17 @@ final class VolumeCopyOptions: Sendable {
 
     init(_ request: VolumeServerPb_VolumeCopyRequest, asksToJoin: Bool) {
         bytesPerSecond = request.ioBytePerSecond
-        isMoving = request.isMoving
-        mayLag = request.isMoving || request.isJoining
+        mayLag = request.isJoining
         self.asksToJoin = asksToJoin
-        hold = request.isJoining || asksToJoin ? .sealed : request.isMoving ? .waiting : .none
+        hold = request.isJoining || asksToJoin ? .sealed : .none
     }
 
     /// Applies the options to `transfer`; `url` is this server's address.
     func configure(_ transfer: inout VolumeTransfer, to url: String) {
         transfer.bytesPerSecond = Int(clamping: bytesPerSecond)
-        // Only a move fetches the remaining bytes later. Any other copy fetches as much as possible
-        // now, because the leader does not reconcile it if the volume is in compatibility mode.
-        transfer.allowedLag = isMoving ? VolumeCopyOptions.moveLagBytes : 0
         transfer.mayLag = mayLag
-        // Given this address, the source records hints for changes made during the copy. A move
-        // needs none, because it fetches those changes afterwards.
-        transfer.receiver = isMoving ? "" : url
+        // Given this address, the source records hints for changes made during the copy.
+        transfer.receiver = url
         transfer.onProgress = { self.copied.add($0, ordering: .relaxed) }
     }
 }

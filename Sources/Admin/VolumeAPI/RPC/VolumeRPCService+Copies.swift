@@ -182,9 +182,9 @@ extension VolumeRPCService {
         let id = request.volumeID
         // A tool gets a full replica, because its source may be in another cluster than this server.
         let (source, status) = try await sourceStatus(request)
-        let isByTool = !request.isMoving && !request.isJoining
         let order = VolumeCopyOptions(
-            request, asksToJoin: isByTool ? try await hasCatalog("copy volume \(id)") : false)
+            request,
+            asksToJoin: request.isJoining ? false : try await hasCatalog("copy volume \(id)"))
         let isReplacement = service.store.volume(id) != nil
         let incoming = try await beginCopy(request, status, order)
         let (volume, length): (Volume, UInt64)
@@ -213,10 +213,7 @@ extension VolumeRPCService {
         try await response.write(
             .with {
                 $0.lastAppendAtNs = volume.lastAppend
-                // Report the bytes copied, not the current size: a move continues reading the
-                // source from this offset.
                 $0.processedBytes = Int64(clamping: length)
-                $0.compactionRevision = UInt32(info.compactRevision)
             })
     }
 

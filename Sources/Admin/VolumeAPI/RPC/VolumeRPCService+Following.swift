@@ -27,41 +27,30 @@ extension VolumeRPCService {
         guard let channels, let source = PeerAddress(request.sourceVolumeServer) else {
             throw noServer(request.sourceVolumeServer)
         }
-        let rule = request.startOffset == 0 ? try await tailRule(for: volume, from: source) : .apply
+        let rule = try await tailRule(for: volume, from: source)
         if rule == .skip { return .init() }
         let wanted = VolumeServerPb_VolumeTailSenderRequest.with {
             $0.volumeID = id
             $0.sinceNs = request.sinceNs
             // With a timeout of 0, the source would never end the stream.
             $0.idleTimeoutSeconds = max(1, request.idleTimeoutSeconds)
-            $0.startOffset = request.startOffset
-            $0.compactionRevision = request.compactionRevision
             if rule == .applyFromOtherCluster { $0.excludedTopologyID = topologyID() }
         }
-        let (count, end) = try await channels.stream(source, timeout: VolumeTransfer.timeout) {
-            client -> Result<(Int, UInt64), RPCError> in
+        let count = try await channels.stream(source, timeout: VolumeTransfer.timeout) {
+            client -> Result<Int, RPCError> in
             try await client.serverStreaming(Pb.volumeTailSender, wanted) { pieces in
                 var follower = TailApplier(service: self, volume: volume, source: source)
-                var end: UInt64 = 0
                 for try await piece in pieces {
-                    end = max(end, piece.endOffset)
                     // Return local errors instead of throwing, so that they are not attributed to
                     // the source.
                     if let problem = await follower.take(piece) { return .failure(problem) }
                 }
                 if let problem = await follower.flush() { return .failure(problem) }
-                return .success((follower.count, end))
+                return .success(follower.count)
             }
         }.get()
-        if request.startOffset > 0 {
-            // Only a volume move sets `startOffset`. Sync now, because the move will delete the
-            // source replica.
-            try await run(on: disk(volume.id)) { _ in try volume.makeDurable() }
-        }
-        if count > 0 || request.startOffset == 0 {
-            service.logger.info("volume \(id): \(count) later changes fetched from \(source)")
-        }
-        return .with { $0.endOffset = end }
+        service.logger.info("volume \(id): \(count) later changes fetched from \(source)")
+        return .init()
     }
 
     /// Whether a file, even an empty one, exists on another server.
@@ -113,7 +102,7 @@ private struct TailApplier {
             let volume = volume
             let before = receiver
             @Sendable func parse() throws -> (RecordReceiver, ReceivedRecord?) {
-                // SeaweedFS repeats the header in every piece, and older releases omit the version.
+                // SeaweedFS repeats the header in every piece, and may omit the version.
                 var receiver =
                     try before
                     ?? RecordReceiver(
@@ -163,15 +152,13 @@ private struct TailApplier {
         waitingBytes = 0
         guard !records.isEmpty else { return nil }
         count += records.count
-        let admission = service.service.replicas.admitWithoutEpoch(volume)
-        defer { admission?.end() }
-        // The destination of a move accepts records although it is not a member yet.
-        guard admission != nil || volume.hold == .waiting else {
+        guard let admission = service.service.replicas.admitWithoutEpoch(volume) else {
             return RPCError(
                 code: .failedPrecondition,
                 message: "the replica of volume \(volume.id) on \(service.service.url) is no "
                     + "member and takes no changes: see weed cluster status")
         }
+        defer { admission.end() }
         do {
             try await volume.apply(records)
             return nil

@@ -49,15 +49,6 @@ extension VolumeRPCService {
             } catch {
                 throw DeleteRefusal(status: 400, text: "\(error)")
             }
-            // A move pauses changes, and the wait returns `true` if there was such a pause. A
-            // volume that is gone afterwards has therefore moved.
-            if await service.compatibility.pause.waitUntilResumed(id.volume),
-                service.store.volume(id.volume) == nil
-            {
-                throw DeleteRefusal(
-                    status: 500,
-                    text: "volume \(id.volume) has just moved to another server; try again later")
-            }
             if let volume = service.store.volume(id.volume) {
                 result.size = try await delete(id, volume, skipsCookie: skipsCookie)
             } else if let size = try await deleteInUnconvertedShards(id, skipsCookie: skipsCookie) {

@@ -34,18 +34,6 @@ extension VolumeRPCService {
         return .with { $0.state = state.value }
     }
 
-    /// Stops or resumes writes to a volume that is being moved; see ``WritePause``.
-    func volumeHold(
-        request: VolumeServerPb_VolumeHoldRequest, context: ServerContext
-    ) async throws -> VolumeServerPb_VolumeHoldResponse {
-        guard let step = HoldStep(rawValue: request.step) else {
-            throw RPCError(
-                code: .unimplemented, message: "unknown volume move step \(request.step)")
-        }
-        try await service.hold(request.volumeID, step, term: request.term)
-        return .init()
-    }
-
     /// Leaves the cluster until the next restart, but keeps serving clients.
     func volumeServerLeave(
         request: VolumeServerPb_VolumeServerLeaveRequest, context: ServerContext

@@ -13,9 +13,6 @@ extension VolumeRPCService {
     ///
     /// The stream ends after the idle timeout, or once a read-only volume is fully sent. With a
     /// timeout of 0, it continues until the caller disconnects.
-    ///
-    /// If the request has a `startOffset`, the stream instead runs from that offset to the end of
-    /// the volume.
     func volumeTailSender(
         request: VolumeServerPb_VolumeTailSenderRequest,
         response: RPCWriter<VolumeServerPb_VolumeTailSenderResponse>, context: ServerContext
@@ -32,9 +29,6 @@ extension VolumeRPCService {
                     + "newer ones: use `weed volume merge -node=\(service.url.shellWord) \(id)`")
         }
         let version = UInt32(volume.info.version)
-        guard request.startOffset == 0 else {
-            return try await sendRecords(of: volume, request, version: version, response)
-        }
         let limit = request.idleTimeoutSeconds
         var tail = VolumeTail(volume, since: request.sinceNs)
         var idle: UInt32 = 0
@@ -63,29 +57,6 @@ extension VolumeRPCService {
                 idle += 1
             }
             try await Task.sleep(for: VolumeRPCService.tailInterval)
-        }
-    }
-
-    /// Streams the records from `startOffset` to the end of the volume.
-    private func sendRecords(
-        of volume: Volume, _ request: VolumeServerPb_VolumeTailSenderRequest, version: UInt32,
-        _ response: RPCWriter<VolumeServerPb_VolumeTailSenderResponse>
-    ) async throws {
-        var offset = request.startOffset
-        while true {
-            let start = offset
-            let batch = try await run(on: disk(volume.id)) { _ in
-                try volume.records(from: start, revision: request.compactionRevision)
-            }
-            try await send(batch.records, of: batch.data, in: volume, version: version, response)
-            offset = batch.end
-            guard batch.isLast else { continue }
-            return try await response.write(
-                .with {
-                    $0.isLastChunk = true
-                    $0.version = version
-                    $0.endOffset = offset
-                })
         }
     }
 

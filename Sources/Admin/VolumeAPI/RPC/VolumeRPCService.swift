@@ -102,7 +102,6 @@ struct VolumeRPCService: RPCService {
         routes.serverStreaming(Pb.volumeCopy, volumeCopy)
         routes.serverStreaming(Pb.volumeTailSender, volumeTailSender)
         routes.unary(Pb.volumeTailReceiver, volumeTailReceiver)
-        routes.unary(Pb.volumeHold, volumeHold)
         routes.unary(VolumeServerPb_ReplicaReads.readReplica, readReplica)
         routes.serverStreaming(Pb.direct, direct)
         ShardRPCService(shards: service.shards).register(in: &routes)
@@ -221,10 +220,6 @@ extension VolumeRPCService {
     /// deleted too.
     func deleteHere(_ id: VolumeID, onlyEmpty mustBeEmpty: Bool, keepsDuplicate: Bool) async throws
     {
-        let isMoving = service.store.volume(id)?.hold == .sealed
-        // A sealed volume is being deleted because it has moved. Record that first, so that waiting
-        // requests are forwarded immediately.
-        if isMoving { service.locationCache.forget(id, hasLeft: true) }
         if !mustBeEmpty { await service.compatibility.replayer.replayBeforeDelete(id) }
         try await run(on: admin(id)) { store in
             if case .failed(let reason) = store.lookup(id) {
@@ -242,7 +237,7 @@ extension VolumeRPCService {
             if keepsDuplicate, !mustBeEmpty { return try store.deleteReplica(id) }
             try store.delete(id, onlyEmpty: mustBeEmpty)
         }
-        if !isMoving { service.locationCache.forget(id) }
+        service.locationCache.forget(id)
     }
 
     /// Deletes every volume of a collection; an unknown collection is not an error.

@@ -143,7 +143,7 @@ package struct VolumeHealth: Sendable {
         } else if row.mode == .epochs, member.status?.hasUnreplicatedChanges == true {
             add(.unreplicatedChanges, member)
         } else if !set.isActive(member) || ReplicaEvidence(set).newestEpoch(of: member) > row.epoch
-            || (!member.isWeed && member.isHeld) || set.awaitsStatus(of: member)
+            || set.awaitsStatus(of: member)
             || row.isStranded(member)
         {
             add(note?.failing.contains(member.directory) == true ? .failing : .inactive, member)

@@ -169,7 +169,7 @@ package final class ObservedReplica: ProtocolPeer, Sendable {
     package let status: ReplicaStatus?
     /// Whether the replica appeared after its server connected, as when a tool copies or mounts it.
     package let isNew: Bool
-    /// Whether writes are paused for a move that an earlier release started.
+    /// Whether the replica is sealed, and so refuses changes until the leader activates it.
     package let isHeld: Bool
     /// Whether the replica is read-only solely because an operator or a tool marked it.
     package let isMarkedReadOnly: Bool

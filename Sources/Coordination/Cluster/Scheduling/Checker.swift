@@ -320,11 +320,6 @@ struct Checker<Map: ClusterMap> {
     }
 
     private mutating func maintenanceJob() -> Job? {
-        if let held = set.members.first(where: { $0.isHeld && !$0.isWeed }),
-            let job = job(.cleanup, [.resume(held.directory)])
-        {
-            return job
-        }
         if set.members.contains(where: { $0.status?.hasFingerprints == false }),
             set.isWeed,
             (set.row.mode == .compatibility && set.members.count > 1)

@@ -127,8 +127,6 @@ package enum Step: Sendable, Hashable {
     case remove(DirectoryID, RemovalRule)
     /// Changes the replication setting on members whose servers do not support directives.
     case configure(ReplicaPlacement)
-    /// Resumes writes on a member that is still paused from a move begun by an earlier release.
-    case resume(DirectoryID)
     case compact(threshold: Double)
     /// Waits for uploads whose file ids were assigned before the job began.
     case pause(Duration)
@@ -152,7 +150,6 @@ package enum Step: Sendable, Hashable {
         case .verify: "verify"
         case .remove: "remove"
         case .configure: "configure"
-        case .resume: "resume"
         case .compact: "compact"
         case .pause: "pause"
         case .erasure(let step): step.name

@@ -193,11 +193,4 @@ extension JobRun {
         }
         try await awaitReport { $0.members.allSatisfy { $0.info.replication == replication } }
     }
-
-    /// Lets a held replica resume, and waits until its server reports that.
-    func resume(_ directory: DirectoryID) async throws(StepError) {
-        guard let replica = try currentReplicas().replica(in: directory) else { return }
-        try await call(.resume(id), on: replica.server)
-        try await awaitReport { $0.replica(in: directory)?.isHeld != true }
-    }
 }

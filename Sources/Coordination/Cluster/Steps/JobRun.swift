@@ -158,7 +158,6 @@ struct JobRun: Sendable {
         case .verify(let directories): try await verify(without: directories)
         case .remove(let directory, let rule): try await remove(directory, rule)
         case .configure(let replication): try await configure(replication)
-        case .resume(let directory): try await resume(directory)
         case .compact(let threshold): try await compact(threshold)
         case .pause(let duration): try await environment.sleep(duration)
         case .erasure(let step): try await perform(erasure: step)

@@ -17,7 +17,7 @@ package struct ServerCondition: Sendable, Equatable {
     ///
     /// This confirms ``ReportReply/closedDirectories``.
     package var closedDirectories: Set<String> = []
-    /// The volumes whose writes are paused until a move ends.
+    /// The volumes that are sealed, and refuse changes until a leader activates them.
     package var heldVolumes: Set<VolumeID> = []
     /// Whether an operator has closed the server to new volumes.
     package var isInMaintenance = false

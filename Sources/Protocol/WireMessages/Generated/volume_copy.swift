@@ -1,8 +1,6 @@
 // Written by tools/dev/generate-messages from volume_copy.proto: change that, not this.
 // swift-format-ignore-file
 
-/// is_moving (weed extension): the copy will replace the source. Client writes wait until VolumeHold releases them,
-/// and writes that the source accepts during the copy are fetched later.
 /// is_joining is sent by a leader with a catalog: the copy may lag, and stays inactive until the leader reconciles it.
 public struct VolumeServerPb_VolumeCopyRequest: WireMessage {
     public var volumeID: UInt32 = 0
@@ -12,7 +10,6 @@ public struct VolumeServerPb_VolumeCopyRequest: WireMessage {
     public var sourceDataNode = ""
     public var diskType = ""
     public var ioBytePerSecond: Int64 = 0
-    public var isMoving = false
     public var isJoining = false
     public var sourceIdentity = ""
     public var unknownFields: [UInt8] = []
@@ -26,7 +23,6 @@ public struct VolumeServerPb_VolumeCopyRequest: WireMessage {
         case 5: try reader.read(&sourceDataNode)
         case 6: try reader.read(&diskType)
         case 7: try reader.read(&ioBytePerSecond)
-        case 1001: try reader.read(&isMoving)
         case 1002: try reader.read(&isJoining)
         case 1003: try reader.read(&sourceIdentity)
         default: reader.keep()
@@ -40,17 +36,14 @@ public struct VolumeServerPb_VolumeCopyRequest: WireMessage {
         writer.write(5, sourceDataNode)
         writer.write(6, diskType)
         writer.write(7, ioBytePerSecond)
-        writer.write(1001, isMoving)
         writer.write(1002, isJoining)
         writer.write(1003, sourceIdentity)
     }
 }
 
-/// compaction_revision (weed extension) is the revision of the new replica.
 public struct VolumeServerPb_VolumeCopyResponse: WireMessage {
     public var lastAppendAtNs: UInt64 = 0
     public var processedBytes: Int64 = 0
-    public var compactionRevision: UInt32 = 0
     public var checkedBytes: Int64 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
@@ -58,7 +51,6 @@ public struct VolumeServerPb_VolumeCopyResponse: WireMessage {
         switch field {
         case 1: try reader.read(&lastAppendAtNs)
         case 2: try reader.read(&processedBytes)
-        case 1001: try reader.read(&compactionRevision)
         case 1002: try reader.read(&checkedBytes)
         default: reader.keep()
         }
@@ -66,7 +58,6 @@ public struct VolumeServerPb_VolumeCopyResponse: WireMessage {
     public func write(to writer: inout WireWriter) {
         writer.write(1, lastAppendAtNs)
         writer.write(2, processedBytes)
-        writer.write(1001, compactionRevision)
         writer.write(1002, checkedBytes)
     }
 }
@@ -257,14 +248,10 @@ public struct VolumeServerPb_WriteNeedleBlobResponse: WireMessage {
     public init() {}
 }
 
-/// start_offset and compaction_revision are weed extensions. With an offset, the server sends every record from that
-/// offset on and then ends the stream. The call fails if the volume has since been compacted.
 public struct VolumeServerPb_VolumeTailSenderRequest: WireMessage {
     public var volumeID: UInt32 = 0
     public var sinceNs: UInt64 = 0
     public var idleTimeoutSeconds: UInt32 = 0
-    public var startOffset: UInt64 = 0
-    public var compactionRevision: UInt32 = 0
     public var excludedTopologyID = ""
     public var unknownFields: [UInt8] = []
     public init() {}
@@ -273,8 +260,6 @@ public struct VolumeServerPb_VolumeTailSenderRequest: WireMessage {
         case 1: try reader.read(&volumeID)
         case 2: try reader.read(&sinceNs)
         case 3: try reader.read(&idleTimeoutSeconds)
-        case 1001: try reader.read(&startOffset)
-        case 1002: try reader.read(&compactionRevision)
         case 1003: try reader.read(&excludedTopologyID)
         default: reader.keep()
         }
@@ -283,19 +268,15 @@ public struct VolumeServerPb_VolumeTailSenderRequest: WireMessage {
         writer.write(1, volumeID)
         writer.write(2, sinceNs)
         writer.write(3, idleTimeoutSeconds)
-        writer.write(1001, startOffset)
-        writer.write(1002, compactionRevision)
         writer.write(1003, excludedTopologyID)
     }
 }
 
-/// end_offset (weed extension): all records before this offset have been sent.
 public struct VolumeServerPb_VolumeTailSenderResponse: WireMessage {
     public var needleHeader: [UInt8] = []
     public var needleBody: [UInt8] = []
     public var isLastChunk = false
     public var version: UInt32 = 0
-    public var endOffset: UInt64 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -304,7 +285,6 @@ public struct VolumeServerPb_VolumeTailSenderResponse: WireMessage {
         case 2: try reader.read(&needleBody)
         case 3: try reader.read(&isLastChunk)
         case 4: try reader.read(&version)
-        case 1001: try reader.read(&endOffset)
         default: reader.keep()
         }
     }
@@ -313,7 +293,6 @@ public struct VolumeServerPb_VolumeTailSenderResponse: WireMessage {
         writer.write(2, needleBody)
         writer.write(3, isLastChunk)
         writer.write(4, version)
-        writer.write(1001, endOffset)
     }
 }
 
@@ -322,8 +301,6 @@ public struct VolumeServerPb_VolumeTailReceiverRequest: WireMessage {
     public var sinceNs: UInt64 = 0
     public var idleTimeoutSeconds: UInt32 = 0
     public var sourceVolumeServer = ""
-    public var startOffset: UInt64 = 0
-    public var compactionRevision: UInt32 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -332,8 +309,6 @@ public struct VolumeServerPb_VolumeTailReceiverRequest: WireMessage {
         case 2: try reader.read(&sinceNs)
         case 3: try reader.read(&idleTimeoutSeconds)
         case 4: try reader.read(&sourceVolumeServer)
-        case 1001: try reader.read(&startOffset)
-        case 1002: try reader.read(&compactionRevision)
         default: reader.keep()
         }
     }
@@ -342,24 +317,12 @@ public struct VolumeServerPb_VolumeTailReceiverRequest: WireMessage {
         writer.write(2, sinceNs)
         writer.write(3, idleTimeoutSeconds)
         writer.write(4, sourceVolumeServer)
-        writer.write(1001, startOffset)
-        writer.write(1002, compactionRevision)
     }
 }
 
 public struct VolumeServerPb_VolumeTailReceiverResponse: WireMessage {
-    public var endOffset: UInt64 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
-    public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
-        switch field {
-        case 1001: try reader.read(&endOffset)
-        default: reader.keep()
-        }
-    }
-    public func write(to writer: inout WireWriter) {
-        writer.write(1001, endOffset)
-    }
 }
 
 public struct VolumeServerPb_ReadVolumeFileStatusRequest: WireMessage {

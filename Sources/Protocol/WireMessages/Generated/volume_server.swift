@@ -111,40 +111,9 @@ public enum VolumeServerPb_VolumeServer {
     public static let readSealedIndex = UnaryMethod<
         VolumeServerPb_ReadSealedIndexRequest, VolumeServerPb_ReadSealedIndexResponse
     >("/volume_server_pb.VolumeServer/ReadSealedIndex")
-    public static let volumeHold = UnaryMethod<
-        VolumeServerPb_VolumeHoldRequest, VolumeServerPb_VolumeHoldResponse
-    >("/volume_server_pb.VolumeServer/VolumeHold")
     public static let direct = ServerStreamingMethod<
         VolumeServerPb_DirectRequest, VolumeServerPb_DirectResponse
     >("/volume_server_pb.VolumeServer/Direct")
-}
-
-/// step: 0 no action, 1 pause new writes and drain those in flight, 2 freeze the volume, 3 resume writes.
-/// term increases with each new leader; the request with the higher term wins.
-public struct VolumeServerPb_VolumeHoldRequest: WireMessage {
-    public var volumeID: UInt32 = 0
-    public var step: UInt32 = 0
-    public var term: UInt64 = 0
-    public var unknownFields: [UInt8] = []
-    public init() {}
-    public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
-        switch field {
-        case 1: try reader.read(&volumeID)
-        case 2: try reader.read(&step)
-        case 3: try reader.read(&term)
-        default: reader.keep()
-        }
-    }
-    public func write(to writer: inout WireWriter) {
-        writer.write(1, volumeID)
-        writer.write(2, step)
-        writer.write(3, term)
-    }
-}
-
-public struct VolumeServerPb_VolumeHoldResponse: WireMessage {
-    public var unknownFields: [UInt8] = []
-    public init() {}
 }
 
 /// Deletes only on this server; the caller contacts each replica itself.
