@@ -157,7 +157,7 @@ extension ModelConnection: RestoreTarget {
     func raise(_ ids: IssuedIDs) async throws { try await request {} }
 
     // The model's disks have no size.
-    func forecastRoom(for volumes: [ArrivingVolume]) -> RoomForecast? { nil }
+    func forecastRoom(for volumes: [ArrivingVolume]) -> RoomForecast { RoomForecast() }
     func admit(_ request: ArrivalRequest) -> ArrivalReply {
         ArrivalReply(count: request.wanted.count)
     }

@@ -23,10 +23,7 @@ private struct FixedSite: SiteAccess, MirrorEnvironment {
         throw Self.unused
     }
     func backdate(_: Backdating, on _: PeerAddress) throws(StepError) { throw Self.unused }
-    func lastWrite(of _: VolumeID, on _: PeerAddress) throws(StepError) -> UInt64 {
-        throw Self.unused
-    }
-    func forecastRoom(for _: [ArrivingVolume]) throws(StepError) -> RoomForecast? {
+    func forecastRoom(for _: [ArrivingVolume]) throws(StepError) -> RoomForecast {
         throw Self.unused
     }
     func admit(_: ArrivalRequest) throws(StepError) -> ArrivalReply { throw Self.unused }

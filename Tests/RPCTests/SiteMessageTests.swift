@@ -38,4 +38,15 @@ import WireMessages
         message.number = 1 << 32
         #expect(throws: StepError.self) { try message.decoded() }
     }
+
+    @Test func theReplicasOfAServerThatListsNoKeysAreRefused() throws {
+        var changes = ServerChanges()
+        changes.replicas.entries = [ReplicaEntry(volume: 3, directory: DirectoryID("a"), openID: 1)]
+        var message = VolumeServerPb_ListChangesResponse(changes)
+        // An empty replica has the key 0, which is sent too.
+        #expect(try message.decoded().replicas.entries == changes.replicas.entries)
+        message.replicas = [.with { $0.volumeID = 3 }]
+        let error = #expect(throws: StepError.self) { try message.decoded() }
+        #expect(error?.description == "the server runs a release that is too old: upgrade its site")
+    }
 }

@@ -21,9 +21,6 @@ package protocol SiteAccess: ArrivalAccess {
         -> [CopyRequest.Outcome]
     /// Gives a copied replica the age of its original.
     func backdate(_ request: Backdating, on server: PeerAddress) async throws(StepError)
-    /// Returns the Unix second of a replica's last upload, for a server of release 0.5, which does
-    /// not list it.
-    func lastWrite(of volume: VolumeID, on server: PeerAddress) async throws(StepError) -> UInt64
 }
 
 extension SiteAccess {

@@ -20,11 +20,8 @@ struct TimedOverview: Sendable {
     }
 
     /// Returns whether the site remembers an outdated profile of its partner.
-    ///
-    /// A leader of release 0.5 has no profiles, and reports a digest of 0.
     func needsProfile(of partner: TimedOverview) -> Bool {
-        overview.profileDigest != 0
-            && ![0, overview.partnerDigest].contains(partner.overview.profileDigest)
+        overview.partnerDigest != partner.overview.profileDigest
     }
 
     /// Returns the time of the last sync that both leaders know of.
@@ -245,7 +242,7 @@ final class SiteView: Sendable {
 
     /// Returns about how many bytes a volume's files take.
     func liveBytes(of id: VolumeID) -> UInt64 {
-        entries(of: id).map { $0.liveBytes > 0 ? $0.liveBytes : $0.end.offset }.max() ?? 0
+        entries(of: id).map(\.liveBytes).max() ?? 0
     }
 
     /// Returns whether a volume has files in shards or objects that cannot be read.
@@ -267,9 +264,8 @@ final class SiteView: Sendable {
             case .unavailable: return nil
             case .open(let row, _) where CollectionKind(row.collection).hasHashedKeys: break
             case .open(_, let replicas):
-                for replica in replicas {
-                    guard let key = replica.entry.maxKey else { return nil }
-                    if key < limit { largest = max(largest, key) }
+                for replica in replicas where replica.entry.maxKey < limit {
+                    largest = max(largest, replica.entry.maxKey)
                 }
             }
         }

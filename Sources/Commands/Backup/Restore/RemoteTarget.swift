@@ -46,7 +46,7 @@ package struct RemoteTarget: RestoreTarget {
     }
 
     package func forecastRoom(for volumes: [ArrivingVolume]) async throws(StepError)
-        -> RoomForecast?
+        -> RoomForecast
     {
         try await cluster.channels.forecastRoom(for: volumes, at: cluster.leader)
     }

@@ -53,7 +53,7 @@ struct RestorePlan {
     {
         var volumes = absent.values.sorted { $0.id < $1.id }
         for index in volumes.indices { change(&volumes[index]) }
-        return try await run.target.forecastRoom(for: volumes) ?? RoomForecast()
+        return try await run.target.forecastRoom(for: volumes)
     }
 
     /// Gets the leader's estimate, and puts the volumes with steps first.

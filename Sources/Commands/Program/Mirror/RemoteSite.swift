@@ -105,7 +105,7 @@ final class RemoteSite: SiteAccess {
         if let failure = response.failure { throw StepError(failure.kind, "\(name): \(failure)") }
     }
 
-    func forecastRoom(for volumes: [ArrivingVolume]) async throws(StepError) -> RoomForecast? {
+    func forecastRoom(for volumes: [ArrivingVolume]) async throws(StepError) -> RoomForecast {
         try await control.forecastRoom(
             for: volumes, at: masters[preferred.load(ordering: .relaxed)])
     }
@@ -125,17 +125,6 @@ final class RemoteSite: SiteAccess {
             server, on: control, timeout: Self.changeTimeout, VolumeServerPb_SiteReplicas.backdate,
             .init(request))
         if let failure = response.failure { throw failure }
-    }
-
-    func lastWrite(of volume: VolumeID, on server: PeerAddress) async throws(StepError) -> UInt64 {
-        try await call(
-            server, on: control, timeout: Self.changeTimeout,
-            VolumeServerPb_VolumeServer.readVolumeFileStatus,
-            .with {
-                $0.volumeID = volume
-                $0.acceptsThin = true
-            }
-        ).datFileTimestampSeconds
     }
 
     func listChanges(on server: PeerAddress, after cursor: ChangeCursor?) async throws(StepError)

@@ -17,37 +17,26 @@ struct AgeCopy: Sendable {
     private let lead: UInt64
 
     /// Returns `nil` if no target is known to be younger than the source.
-    ///
-    /// A server of release 0.5 does not list the time of its last upload. It is asked for that only
-    /// if `mayAsk`.
     init?(
         from source: SiteReplica, of sourceSite: TimedOverview, to targets: [SiteReplica],
-        of targetSite: TimedOverview, mayAsk: Bool
+        of targetSite: TimedOverview
     ) {
         let clock = targetSite.overview.unixSeconds
         let lead = clock - min(clock, sourceSite.overview.unixSeconds)
-        guard !source.entry.hasTTL, source.entry.lastWrite != nil || mayAsk else { return nil }
-        let latest =
-            (source.entry.lastWrite ?? 0) &+ lead &+ UInt64(Verdict.tolerance.components.seconds)
+        guard !source.entry.hasTTL, source.entry.lastWrite > 0 else { return nil }
+        let latest = source.entry.lastWrite &+ lead &+ UInt64(Verdict.tolerance.components.seconds)
         self.source = source
-        self.targets = targets.filter { ($0.entry.lastWrite ?? 0) > latest }
+        self.targets = targets.filter { $0.entry.lastWrite > latest }
         self.lead = lead
-        if self.targets.isEmpty || source.entry.lastWrite == 0 { return nil }
+        if self.targets.isEmpty { return nil }
     }
 
     func run() async throws(StepError) {
-        let lastWrite: UInt64
-        if let listed = source.entry.lastWrite {
-            lastWrite = listed
-        } else {
-            lastWrite = try await source.site.lastWrite(of: source.entry.volume, on: source.server)
-        }
-        guard lastWrite > 0 else { return }
         for target in targets {
             try await target.site.backdate(
                 Backdating(
                     volume: target.entry.volume, openID: target.entry.openID, digest: target.digest,
-                    lastWrite: lastWrite &+ lead), on: target.server)
+                    lastWrite: source.entry.lastWrite &+ lead), on: target.server)
         }
     }
 }

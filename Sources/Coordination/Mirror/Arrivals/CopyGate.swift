@@ -128,7 +128,7 @@ final class CopyGate: Sendable {
         do throws(StepError) {
             if needsForecast {
                 let volumes = candidates.map(\.volume).sorted { $0.id < $1.id }
-                let forecast = try await site.forecastRoom(for: volumes) ?? RoomForecast()
+                let forecast = try await site.forecastRoom(for: volumes)
                 request = state.withLock { state in
                     state.forecast = forecast
                     state.forecastAt = now

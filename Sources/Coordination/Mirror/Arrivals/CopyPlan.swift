@@ -22,8 +22,7 @@ package struct CopyPlan {
         let lacking = ids.compactMap { ArrivingVolume($0, on: source, sourceSite) }.filter {
             volume in
             guard let own = ArrivingVolume(volume.id, on: target, targetSite) else { return true }
-            return volume.files > 0
-                ? own.files < volume.files - volume.files / 2 : own.bytes < volume.bytes / 2
+            return own.files < volume.files - volume.files / 2
         }
         guard !lacking.isEmpty else { return }
         for volume in lacking {
@@ -32,12 +31,7 @@ package struct CopyPlan {
         }
         let name = target.site.name
         do {
-            guard let forecast = try await target.site.forecastRoom(for: lacking) else {
-                warning =
-                    "\(name) runs an earlier release, which neither checks that the copy fits nor keeps "
-                    + "the age of volumes: upgrade it first if they are encoded or tiered"
-                return
-            }
+            let forecast = try await target.site.forecastRoom(for: lacking)
             withSteps = forecast.withSteps
             warning = forecast.warning(about: name)
         } catch {
@@ -87,12 +81,10 @@ extension ArrivingVolume {
         }
         let entries = view.entries(of: id)
         let files = entries.map { $0.digest?.files ?? $0.liveFiles }.max() ?? 0
-        // Release 0.5 counts no files until the replica has fingerprints.
-        let isCounted = entries.allSatisfy { $0.digest != nil || $0.lastWrite != nil }
-        guard files > 0 || !isCounted else { return nil }
+        guard files > 0 else { return nil }
         self.init(id: id, collection: row.collection, bytes: view.liveBytes(of: id), files: files)
         sourceBase = row.base
         let now = site.unixSeconds
-        ageSeconds = entries.compactMap(\.lastWrite).max().map { now - min(now, $0) }
+        ageSeconds = entries.map(\.lastWrite).max().map { now - min(now, $0) }
     }
 }

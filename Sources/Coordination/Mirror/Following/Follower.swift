@@ -328,10 +328,7 @@ struct Follower {
         if case .nothing = need {
             if remainder.disputed == 0 { watch.reach(now) } else { watch.problem = nil }
             watch.arrival = nil
-            AgeCopy(
-                from: source, of: round.source, to: targets, of: round.standby,
-                mayAsk: watch.comparedAt != nil
-            ).map(ages.add)
+            AgeCopy(from: source, of: round.source, to: targets, of: round.standby).map(ages.add)
             if isClean { return true }
         }
         let files = targets.map(\.digest.files).max() ?? 0

@@ -239,8 +239,7 @@ package struct Resolver {
                     case .open(_, let copies) = views[1].holding(of: id, ignoringCopies: true)
                 else { return }
                 let targets = copies.filter { $0.digest == own[0].digest }
-                try await AgeCopy(
-                    from: own[0], of: sites[0], to: targets, of: sites[1], mayAsk: true)?.run()
+                try await AgeCopy(from: own[0], of: sites[0], to: targets, of: sites[1])?.run()
             }
         } catch {
             environment.log("the age of volume \(id) starts again: \(error)", isWarning: true)

@@ -113,23 +113,22 @@ extension VolumeServerPb_BackdateResponse {
 }
 
 extension PeerChannels {
-    /// Asks a master whether the volumes fit; the result is `nil` if its release cannot tell.
+    /// Asks a master whether the volumes fit.
     package func forecastRoom(for volumes: [ArrivingVolume], at master: PeerAddress)
-        async throws(StepError) -> RoomForecast?
+        async throws(StepError) -> RoomForecast
     {
         let request = MasterPb_ForecastRoomRequest.with {
             $0.volumes = volumes.prefix(RoomForecast.volumeLimit).map { .init($0) }
         }
-        return try await askIfKnown(master, MasterPb_Arrivals.forecastRoom, request).map {
-            var forecast = RoomForecast()
-            forecast.shortage = $0.shortage
-            forecast.isCertain = $0.isCertain
-            forecast.withSteps = Set($0.withSteps)
-            return forecast
-        }
+        let response = try await ask(master, MasterPb_Arrivals.forecastRoom, request)
+        var forecast = RoomForecast()
+        forecast.shortage = response.shortage
+        forecast.isCertain = response.isCertain
+        forecast.withSteps = Set(response.withSteps)
+        return forecast
     }
 
-    /// Asks a master which volumes may begin; a master of an earlier release admits them all.
+    /// Asks a master which volumes may begin.
     package func admit(_ request: ArrivalRequest, at master: PeerAddress) async throws(StepError)
         -> ArrivalReply
     {
@@ -139,26 +138,18 @@ extension PeerChannels {
             $0.wanted = request.wanted.map { .init($0) }
             $0.remainingBytes = request.remainingBytes
         }
-        guard let response = try await askIfKnown(master, MasterPb_Arrivals.admitVolumes, message)
-        else { return ArrivalReply(count: request.wanted.count) }
+        let response = try await ask(master, MasterPb_Arrivals.admitVolumes, message)
         var admission = ArrivalReply(count: Int(response.count))
         admission.delay = response.delay
         admission.isBlocked = response.isBlocked
         return admission
     }
 
-    /// Makes a call, and returns `nil` if the master's release does not have the method.
-    private func askIfKnown<Request, Response>(
+    private func ask<Request, Response>(
         _ master: PeerAddress, _ method: UnaryMethod<Request, Response>, _ request: Request
-    ) async throws(StepError) -> Response? {
+    ) async throws(StepError) -> Response {
         do {
-            return try await call(master, timeout: .seconds(10)) { client -> Response? in
-                do {
-                    return try await client.unary(method, request)
-                } catch let error as RPCError where error.code == .unimplemented {
-                    return nil
-                }
-            }
+            return try await call(master, timeout: .seconds(10), method, request)
         } catch {
             throw StepError(call: error)
         }

@@ -74,15 +74,19 @@ extension VolumeServerPb_ListChangesResponse {
             message.file = entry.end.file
             message.offset = entry.end.offset
             message.liveBytes = entry.liveBytes
-            if let key = entry.maxKey { message.maxKey = key }
+            message.maxKey = entry.maxKey
             message.isMarkedReadOnly = entry.isMarkedReadOnly
             message.liveFiles = entry.liveFiles
-            if let second = entry.lastWrite { message.lastWrite = second }
+            message.lastWrite = entry.lastWrite
             return message
         }
     }
 
     package func decoded() throws(StepError) -> ServerChanges {
+        // A missing key would read as 0, and a promoted site could then assign keys that are in use.
+        guard replicas.allSatisfy(\.hasMaxKey) else {
+            throw StepError(.refused, "the server runs a release that is too old: upgrade its site")
+        }
         let entries = replicas.map { message in
             var entry = ReplicaEntry(
                 volume: message.volumeID, directory: DirectoryID(bits: message.directory),
@@ -98,10 +102,10 @@ extension VolumeServerPb_ListChangesResponse {
             }
             entry.end = DataPosition(file: message.file, offset: message.offset)
             entry.liveBytes = message.liveBytes
-            entry.maxKey = message.hasMaxKey ? message.maxKey : nil
+            entry.maxKey = message.maxKey
             entry.isMarkedReadOnly = message.isMarkedReadOnly
             entry.liveFiles = message.liveFiles
-            if message.hasLastWrite { entry.lastWrite = message.lastWrite }
+            entry.lastWrite = message.lastWrite
             return entry
         }
         var changes = ServerChanges()

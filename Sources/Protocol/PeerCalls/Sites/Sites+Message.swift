@@ -28,8 +28,7 @@ extension MasterPb_MirrorFindings {
         findings.pendingBytes = pendingBytes
         findings.bytesPerSecond = bytesPerSecond
         findings.deletedVolumes = cut(deletedVolumes)
-        // A mirror process of release 0.5 sends no count.
-        findings.deletedCount = max(deletedCount, UInt64(findings.deletedVolumes.count))
+        findings.deletedCount = deletedCount
         findings.deletedCollections = deletedCollections.prefix(MirrorFindings.problemLimit).map {
             String(decoding: $0.utf8.prefix(255), as: UTF8.self)
         }

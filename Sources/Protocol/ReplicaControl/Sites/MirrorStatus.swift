@@ -117,8 +117,7 @@ package struct MirrorStatus: Sendable {
     package var maxLagSeconds: UInt64 = 0
     /// Whether the last promotion or fence was part of a switchover.
     package var isPlanned = false
-    /// The other site, as last seen; `nil` until a command or mirror process of release 0.6 or
-    /// later reports it.
+    /// The other site, as last seen; `nil` until a command or mirror process reports it.
     package var partner: SiteProfile?
     package var findings = MirrorFindings()
 

@@ -29,15 +29,14 @@ package struct ReplicaEntry: Sendable, Hashable {
     /// The digest of the records before ``end``; `nil` until the replica has fingerprints.
     package var digest: ReplicaDigest?
     package var end = DataPosition()
-    /// The size of the records that a copy would transfer; servers of release 0.5 report 0.
+    /// The size of the records that a copy would transfer.
     package var liveBytes: UInt64 = 0
-    /// The number of files, which is known even without a ``digest``; servers of release 0.5 report
-    /// 0.
+    /// The number of files, which is known even without a ``digest``.
     package var liveFiles: UInt64 = 0
-    /// The Unix second of the last upload; servers of release 0.5 do not report it.
-    package var lastWrite: UInt64?
-    /// An upper bound of the keys of the replica's files; servers of release 0.5 do not report it.
-    package var maxKey: NeedleKey?
+    /// The Unix second of the last upload.
+    package var lastWrite: UInt64 = 0
+    /// An upper bound of the keys of the replica's files.
+    package var maxKey: NeedleKey = 0
     package var isMarkedReadOnly = false
 
     package init(volume: VolumeID, directory: DirectoryID, openID: OpenID) {

@@ -80,7 +80,7 @@ package struct CatalogEntry: Sendable, Hashable {
     package var condition: Condition
     /// The directories with the volume's current replicas.
     package var members: [DirectoryID]
-    /// The volume's base; `nil` if it has none, or its leader runs release 0.5.
+    /// The volume's base; `nil` if it has none.
     package var base: BaseKind?
 
     package init(

@@ -180,7 +180,7 @@ final class SimulatedSite: SiteAccess, @unchecked Sendable {
         return Reception(leader, defaultReplication: .init(stored: replication))
     }
 
-    func forecastRoom(for volumes: [ArrivingVolume]) async throws(StepError) -> RoomForecast? {
+    func forecastRoom(for volumes: [ArrivingVolume]) async throws(StepError) -> RoomForecast {
         try await call { [self] in try reception().forecast(volumes) }
     }
 
@@ -200,12 +200,6 @@ final class SimulatedSite: SiteAccess, @unchecked Sendable {
             let service = try service(server)
             try await service.intake.take(request)
             service.server.statusChanged()
-        }
-    }
-
-    func lastWrite(of volume: VolumeID, on server: PeerAddress) async throws(StepError) -> UInt64 {
-        try await call(on: server) { [self] in
-            UInt64(try service(server).server.volumes[volume]?.info.modifiedAtSecond ?? 0)
         }
     }
 
