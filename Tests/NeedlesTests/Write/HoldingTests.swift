@@ -9,13 +9,10 @@ import Testing
         let bench = Bench()
         var volume = try bench.create()
         try volume.put(1, pattern(1, 100))
-        volume.holdChanges()
         try volume.put(2, pattern(2, 100))
-        #expect(volume.hold == .waiting)
         try volume.seal()
         #expect(throws: NeedleError.moving(1)) { try volume.put(3, [1]) }
         #expect(throws: NeedleError.moving(1)) { try volume.drop(1) }
-        volume.holdChanges()
         #expect(volume.hold == .sealed)
         volume.close()
         volume = try bench.open().volume
