@@ -90,7 +90,6 @@ extension VolumeStore {
                 ? .failed : space.failures[number] != nil ? .unusable : .unwritable
             return status.problem.map { DirectoryProblem(kind, in: status.path, $0) }
         }
-        // Masters up to release 0.3 expect the missing volumes at the end of a directory's text.
         let missing = [DirectoryProblem](.missing, missingVolumeProblems)
         return refusals + closedVolumeProblems + duplicateProblems
             + [DirectoryProblem](.outdated, outdatedDirectories) + missing

@@ -62,18 +62,16 @@ extension MasterPb_Heartbeat {
     /// Whether the message describes the whole server, rather than only what has changed.
     package var hasSummary: Bool { grpcPort > 0 || !maxVolumeCounts.isEmpty }
 
-    /// The problems of the server's directories, which are also sent as texts for earlier releases.
+    /// The problems of the server's directories.
     package var reportedProblems: [DirectoryProblem] {
         get {
-            guard !problems.isEmpty else { return LegacyError.problems(directoryProblems) }
-            return problems.map {
+            problems.map {
                 DirectoryProblem(
                     .init(rawValue: $0.kind) ?? .unknown, in: $0.directory, $0.text,
                     volumes: $0.volumeIds)
             }
         }
         set {
-            directoryProblems = newValue.texts
             problems = newValue.map { problem in
                 .with {
                     $0.kind = problem.kind.rawValue

@@ -1,7 +1,6 @@
 /// A problem that a volume server reports for one of its data directories.
 ///
-/// Masters act on ``kind``, and only show ``text``. Releases up to 0.3 exchange nothing but texts,
-/// and their masters look for the phrases that ``LegacyError`` lists, so the texts must keep those.
+/// Masters act on ``kind``, and only show ``text``.
 package struct DirectoryProblem: Sendable, Equatable {
     /// What is wrong; the numbers are those in heartbeats.
     package enum Kind: UInt32, Sendable, CaseIterable {
@@ -54,10 +53,10 @@ package struct DirectoryProblem: Sendable, Equatable {
     /// Whether the problem is with the files of single volumes, and not with the directory.
     package var isOfVolumes: Bool { [.unopenable, .damaged, .undeleted].contains(kind) }
 
-    /// The label under which the text is shown, and sent to earlier releases.
+    /// The label under which the text is shown.
     package var place: String {
-        if kind == .duplicates { return ProblemPlace.duplicates(in: directory) }
-        return isOfVolumes ? ProblemPlace.volumes(in: directory) : directory
+        if kind == .duplicates { return "duplicates in \(directory)" }
+        return isOfVolumes ? "volumes in \(directory)" : directory
     }
 
     package static func unusable(_ reason: String) -> String {

@@ -1,4 +1,4 @@
-/// Classifies messages from SeaweedFS and earlier releases that have no structured error code.
+/// Classifies messages from SeaweedFS, which have no structured error code.
 ///
 /// No other code may branch on the wording of a message.
 package enum LegacyError {
@@ -51,40 +51,5 @@ package enum LegacyError {
     package static func isReadOnlyMark(_ reason: String) -> Bool {
         reason.hasPrefix("marked read") || reason.hasSuffix(" sets readOnly")
             || reason == "reported read only by its server"
-    }
-
-    /// Classifies the texts, by place, in which releases up to 0.3 report their directories.
-    package static func problems(_ texts: [String: String]) -> [DirectoryProblem] {
-        texts.sorted(by: <).flatMap { place, text -> [DirectoryProblem] in
-            if ProblemPlace.isDuplicates(place) {
-                let path = place.trimmingPrefix(ProblemPlace.duplicates(in: ""))
-                return [DirectoryProblem(.duplicates, in: String(path), text)]
-            }
-            let hidesContent = hidesContent(text, at: place)
-            if ProblemPlace.isVolumes(place) {
-                let path = String(place.trimmingPrefix(ProblemPlace.volumes(in: "")))
-                return [DirectoryProblem(hidesContent ? .unopenable : .damaged, in: path, text)]
-            }
-            let rest = withoutMissingVolumes(text)
-            let missing = String(text.dropFirst(rest.count).trimmingPrefix("; "))
-            return [
-                DirectoryProblem(hidesContent ? .unusable : .unwritable, in: place, rest),
-                DirectoryProblem(.missing, in: place, missing),
-            ].filter { !$0.text.isEmpty }
-        }
-    }
-
-    /// Whether the report of a directory implies that it has volumes which are not served.
-    package static func hidesContent(_ report: String, at place: String) -> Bool {
-        report.hasPrefix("not used") || report.contains("not served")
-            || report.contains("is unavailable")
-            // Release 0.1 uses this phrase for a volume that it cannot open.
-            || (report.contains("cannot be used") && ProblemPlace.isVolumes(place))
-    }
-
-    /// Returns the report of a directory without its trailing list of missing volumes.
-    package static func withoutMissingVolumes(_ report: String) -> String {
-        guard report.hasSuffix(DirectoryRecord.missingListName) else { return report }
-        return report.split(separator: "; ").dropLast(2).joined(separator: "; ")
     }
 }

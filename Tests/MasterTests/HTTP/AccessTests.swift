@@ -49,9 +49,9 @@ extension MasterConfiguration {
             try await master.core.awaitCatalog()
             let server = FakeServer("a:1")
             var report = server.report
-            report.condition.problems = LegacyError.problems([
-                "volumes in /d": "volume 3 has 1 damaged file (3,07c0ffee42)"
-            ])
+            report.condition.problems = [
+                DirectoryProblem(.damaged, in: "/d", "volume 3 has 1 damaged file (3,07c0ffee42)")
+            ]
             try await master.core.report(report, from: server)
             let pages = ["/", "/ui/index.html", "/cluster/report"]
             for path in paths {

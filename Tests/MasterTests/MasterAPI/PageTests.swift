@@ -76,9 +76,9 @@ struct PageTests {
         #expect(try await core.startDrain("a:1", "/old disk/").state == .done)
         let remedy = try #require(HealthIssues(core: core).all(ClusterView.of(core)).first).remedy
         #expect(remedy.contains("`weed drain -stop 'a:1:/old disk' -master="))
-        report.condition.problems = LegacyError.problems([
-            "volumes in /old disk": "volume 1 is unavailable: damaged"
-        ])
+        report.condition.problems = [
+            DirectoryProblem(.unopenable, in: "/old disk", "volume 1 is unavailable: damaged")
+        ]
         try await core.report(report, from: server)
         #expect(titles(core).contains("Drain of /old disk of a:1 is blocked"))
         #expect(try await core.stopDrain("a:1", "/old disk").state == .stopped)
@@ -104,7 +104,9 @@ struct PageTests {
         #expect(page.contains("<h1>Some files are at risk: 3 problems found</h1>"))
         #expect(page.contains("&lt;i&gt;damaged&lt;/i&gt;") && !page.contains("<i>damaged"))
         report.diskSpace = [:]
-        report.condition.problems = LegacyError.problems(["/data": "it is <b>gone</b>"])
+        report.condition.problems = [
+            DirectoryProblem(.unwritable, in: "/data", "it is <b>gone</b>")
+        ]
         try await core.report(report, from: server)
         #expect(titles(core).contains("1 data directory needs attention"))
         #expect(self.page(core).contains("<li>a:1, /data: it is &lt;b&gt;gone&lt;/b&gt;</li>"))

@@ -57,20 +57,10 @@ import WireMessages
         #expect(issue.remedy.contains("`weed restore -dir=<backup> -damaged 3 "))
     }
 
-    @Test func otherReleasesAreUnderstood() {
-        let problems: [DirectoryProblem] = [
-            .init(.unwritable, in: "/a", "it is full; free space"),
-            .init(.missing, in: "/a", DirectoryProblem.missing(volumes: "3", in: "/a")),
-            .init(.unusable, in: "/b", DirectoryProblem.unusable("no access")),
-            .init(.duplicates, in: "/a", DirectoryProblem.duplicates(files: "4.dat")),
-            .init(.unopenable, in: "/a", DirectoryProblem.unopenable(5, "bad superblock")),
-            .init(.damaged, in: "/c", "volume 6 has 1 damaged file"),
-        ]
+    @Test func aProblemThatOnlyALaterReleaseKnowsMayHideContent() {
         var message = MasterPb_Heartbeat()
-        message.reportedProblems = problems
+        message.reportedProblems = [.init(.unwritable, in: "/a", "it is full; free space")]
         message.problems[0].kind = 999
         #expect(message.reportedProblems[0].hidesContent)
-        message.problems = []
-        #expect(message.reportedProblems == problems)
     }
 }

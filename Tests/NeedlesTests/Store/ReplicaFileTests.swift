@@ -120,9 +120,7 @@ import Testing
         defer { store.close() }
         #expect(try store.volume(7)?.get(1) == [2])
         #expect(
-            Array(store.duplicateProblems.texts.keys) == [
-                ProblemPlace.duplicates(in: scratch.file("a"))
-            ])
+            Array(store.duplicateProblems.texts.keys) == ["duplicates in \(scratch.file("a"))"])
         if isReplica { try store.deleteReplica(7) } else { try store.delete(7) }
         #expect(try store.volume(7)?.get(1) == (isReplica ? [1] : nil))
         #expect(store.duplicateProblems.isEmpty)

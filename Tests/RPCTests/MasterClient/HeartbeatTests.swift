@@ -47,7 +47,7 @@ import WireMessages
         #expect(first.volumes.map { VolumeInfo($0).collection } == ["c"])
         #expect(!first.hasNoVolumes_p && first.hasNoEcShards_p && !first.hasVolumeDigest)
         #expect(first.locationUuids == ["uuid-1"] && first.hasState)
-        #expect(first.directoryProblems == ["/d": "full"])
+        #expect(first.reportedProblems.texts == ["/d": "full"])
         #expect(first.topologyID == "cluster-1", "a master of another cluster does not take it")
 
         let membership = await pair.client.joined(within: .seconds(20))

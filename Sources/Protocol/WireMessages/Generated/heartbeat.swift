@@ -42,7 +42,6 @@ public struct MasterPb_Heartbeat: WireMessage {
     private var _volumeDigest: UInt64?
     public var changedVolumes: [MasterPb_VolumeInformationMessage] = []
     public var topologyID = ""
-    public var directoryProblems: [String: String] = [:]
     public var openingVolumes: [UInt32] = []
     public var isOrphaned = false
     public var heldVolumes: [UInt32] = []
@@ -118,7 +117,6 @@ public struct MasterPb_Heartbeat: WireMessage {
         case 27: try reader.read(&_volumeDigest)
         case 28: try reader.read(&changedVolumes)
         case 1001: try reader.read(&topologyID)
-        case 1002: try reader.read(&directoryProblems)
         case 1003: try reader.read(&openingVolumes)
         case 1004: try reader.read(&isOrphaned)
         case 1005: try reader.read(&heldVolumes)
@@ -182,7 +180,6 @@ public struct MasterPb_Heartbeat: WireMessage {
         writer.write(27, _volumeDigest)
         writer.write(28, changedVolumes)
         writer.write(1001, topologyID)
-        writer.write(1002, directoryProblems)
         writer.write(1003, openingVolumes)
         writer.write(1004, isOrphaned)
         writer.write(1005, heldVolumes)
