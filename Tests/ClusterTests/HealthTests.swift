@@ -126,7 +126,7 @@ private struct FixedMap: ClusterMap {
                 SchedulerSettings(repairDelay: nil, balanceInterval: nil, vacuumInterval: nil))
             var note = VolumeSchedulingState()
             for _ in 0..<count { note.backOffs[.heal, default: BackOff()].add(.heal, now: .zero) }
-            scheduler.notes[1] = note
+            scheduler.states[1] = note
             let set = try #require(ReplicaSet(1, in: map))
             return VolumeHealth(set, map, scheduler, map.conditions).severity == .unreadable
         }

@@ -213,10 +213,10 @@ import Testing
         }
         conditions.isWarmingUp = true
         run(for: .seconds(1))
-        #expect(scheduler.isAwaitingSweep && scheduler.notes.count == Scheduler.patrolLimit)
+        #expect(scheduler.isAwaitingSweep && scheduler.states.count == Scheduler.patrolLimit)
         conditions.isWarmingUp = false
         run(for: .milliseconds(500))
-        #expect(!scheduler.isAwaitingSweep && scheduler.notes.count == 600)
+        #expect(!scheduler.isAwaitingSweep && scheduler.states.count == 600)
     }
 
     @Test func tablesAndTimersBehaveAsTheirModels() {

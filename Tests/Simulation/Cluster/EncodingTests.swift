@@ -198,7 +198,7 @@ import Testing
             world.machines[1].start()
             for file in world.shards[id].files { world.erasure.lose(file) }
             try world.wait(for: "a failed reconciliation") {
-                world.leader?.scheduler.notes[id]?.errors[.reconfigure] != nil
+                world.leader?.scheduler.states[id]?.errors[.reconfigure] != nil
             }
             world.submit(.decode(force: true), id)
             try world.wait(for: "the rebase") { world.steps(of: id).contains("rebase") }

@@ -114,7 +114,7 @@ import Testing
             let leader = try #require(world.leader)
             var note = VolumeSchedulingState()
             note.expiredEncodings = [world.shards[id].files[0].id.encoding &+ 1]
-            leader.scheduler.notes[id] = note
+            leader.scheduler.states[id] = note
             let health = try #require(world.health(of: id))
             let remedies = Remedies(leader.map, leader.scheduler, leader.conditions)
             try world.expect(

@@ -70,10 +70,10 @@ import Testing
         World.play(disks: [[Self.ssd, Self.hdd], [Self.hdd, Self.ssd]]) { world in
             let id = try world.makeVolume(10, on: [0, 3])
             // Its rank makes the planner choose the target in the other member's rack first.
-            world.leader?.scheduler.notes[id, default: VolumeSchedulingState()].failedTargets = [
+            world.leader?.scheduler.states[id, default: VolumeSchedulingState()].failedTargets = [
                 world.key(1)
             ]
-            world.leader?.scheduler.notes[id]?.backOffs[.heal] = BackOff.lasting
+            world.leader?.scheduler.states[id]?.backOffs[.heal] = BackOff.lasting
             try world.setRule([.moveAfter: "1s", .moveTo: "hdd"])
             var hasSharedRack = false
             try world.wait(for: "the move") {

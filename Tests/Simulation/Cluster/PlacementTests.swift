@@ -123,7 +123,7 @@ import Testing
             let id = try world.makeVolume(1, on: [0, 1])
             world.machines[0].wipe()
             try world.run(for: 30 * second)
-            let obstacle = world.leader?.scheduler.notes[id]?.obstacle ?? ""
+            let obstacle = world.leader?.scheduler.states[id]?.obstacle ?? ""
             try world.expect(obstacle.hasPrefix("no eligible server"), "to be told why")
             try world.expect(world.holders(of: id) == [1], "no copy")
         }

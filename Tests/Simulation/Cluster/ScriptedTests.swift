@@ -459,7 +459,7 @@ extension World {
     fileprivate func copyByHand(_ id: VolumeID, to target: Int) throws {
         machines[target].server?.copy(id, from: machines[0], isHeld: false) { _ in }
         try wait(for: "a comparison") {
-            leader?.scheduler.notes[id]?.comparisons[machines[target].directory]?.uniqueFiles == 0
+            leader?.scheduler.states[id]?.comparisons[machines[target].directory]?.uniqueFiles == 0
         }
     }
 }

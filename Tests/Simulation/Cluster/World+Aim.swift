@@ -93,8 +93,8 @@ extension World {
         guard leader.scheduler.running[id] == nil,
             !leader.scheduler.waiting.contains(where: { $0.volume == id })
         else { return true }
-        // As an election would: notes only delay work.
-        leader.scheduler.notes[id]?.backOffs = [:]
+        // As an election would: back-offs only delay work.
+        leader.scheduler.states[id]?.backOffs = [:]
         leader.scheduler.markDirty([id])
         let machine = machine(at: member.server.url)
         switch step {
@@ -108,7 +108,7 @@ extension World {
             return damage(id, on: server, isAnywhere: false)
                 && (try? server.volumes[id]?.verifyRecords()) != nil
         case .compare:
-            leader.scheduler.notes[id]?.comparisons = [:]
+            leader.scheduler.states[id]?.comparisons = [:]
             return !set.unlisted.isEmpty || command(.handCopy, id, machine)
         case .prepare: return provokeFingerprinting(set, machine)
         default:
@@ -146,7 +146,7 @@ extension World {
             aim?.idle.append(id)
         }
         for id in empty {
-            leader.scheduler.notes[id]?.emptySince = leader.conditions.now - .seconds(600)
+            leader.scheduler.states[id]?.emptySince = leader.conditions.now - .seconds(600)
             leader.scheduler.markDirty([id])
         }
         return true

@@ -459,7 +459,7 @@ extension World {
         if let job = leader?.scheduler.running[id] {
             lines.append("job: \(job.kind) \(job.step?.name ?? "")")
         }
-        if let note = leader?.scheduler.notes[id] {
+        if let note = leader?.scheduler.states[id] {
             lines.append("\(note.obstacle) \(note.errors.map { "\($0): \($1)" }.sorted())")
         }
         return lines.joined(separator: "\n    ")

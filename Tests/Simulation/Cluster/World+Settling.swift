@@ -189,7 +189,7 @@ extension World {
             }.flatMap { remedies.commands(for: $0, of: health).prefix(1) }
         }
         // Other repairs may be unable to succeed while status says that a base is beyond repair.
-        if let first = commands.first, leader.scheduler.notes[id]?.errors[first.kind] != nil,
+        if let first = commands.first, leader.scheduler.states[id]?.errors[first.kind] != nil,
             commands.contains(.decode(force: true)), chance(50)
         {
             commands = [.decode(force: true)]

@@ -275,7 +275,7 @@ final class Years {
             let recent = recentShare(of: volume)
             guard recent < Self.steadyShare, volume.garbageShare - recent > 0.3 + 1.0 / 64,
                 volume.replicas[0].status.base?.kind != .objects,
-                cluster.master.leader?.scheduler.notes[volume.id]?.errors[.vacuum] == nil
+                cluster.master.leader?.scheduler.states[volume.id]?.errors[.vacuum] == nil
             else { continue }
             throw Violation(
                 invariant: .reclaiming,
@@ -464,7 +464,7 @@ extension ModelCluster {
                 + "\(size(UInt64(liveBytes(on: disk)))) alive, \(disk.freeSlots) free slots"
         }
         let volumes = sortedVolumes.map { volume in
-            let note = master.leader?.scheduler.notes[volume.id]
+            let note = master.leader?.scheduler.states[volume.id]
             return
                 "\(volume.id) \(volume.users.name): \(size(volume.liveBytes)) of \(size(volume.size)) on "
                 + volume.replicas.map(\.disk.name).joined(separator: " ")

@@ -271,7 +271,7 @@ extension Advice {
                 default: "the replica on \(url) takes no changes"
                 }
             return (
-                volume.set.id, what + (volume.note?.errors[.reconfigure].map { ": \($0)" } ?? "")
+                volume.set.id, what + (volume.state?.errors[.reconfigure].map { ": \($0)" } ?? "")
             )
         }
         var remedy = "They are reconciled automatically when their servers are reachable."

@@ -161,7 +161,7 @@ extension LeaderView {
             entry.base = Encoding.name(of: base.id)
             entry.localSize = observed.localSize
         }
-        entry.uniqueFiles = volume.note?.uniqueFiles(in: replica.directory, of: volume.set)
+        entry.uniqueFiles = volume.state?.uniqueFiles(in: replica.directory, of: volume.set)
         return entry
     }
 }
@@ -208,9 +208,9 @@ extension VolumeHealth {
     ///
     /// The value is `nil` while the volume has a job.
     var obstacle: String? {
-        guard job == nil, let note else { return nil }
-        if !note.obstacle.isEmpty { return note.obstacle }
-        let ranked = note.errors.compactMap { kind, text in
+        guard job == nil, let state else { return nil }
+        if !state.obstacle.isEmpty { return state.obstacle }
+        let ranked = state.errors.compactMap { kind, text in
             kind.policy.obstacleRank.map { (rank: $0, text: text) }
         }
         return ranked.min { $0.rank < $1.rank }?.text

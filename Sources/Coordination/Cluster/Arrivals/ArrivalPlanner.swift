@@ -188,7 +188,7 @@ struct ArrivalPlanner<Map: ClusterMap> {
     /// Returns whether a volume has arrived, and is about to take a step.
     private func awaitsStep(_ entry: ArrivalTable.Entry) -> Bool {
         guard !entry.isHeld(at: now), let set = ReplicaSet(entry.volume.id, in: planner.map),
-            set.isLive, planner.scheduler.notes[set.id]?.blockedStep == nil
+            set.isLive, planner.scheduler.states[set.id]?.blockedStep == nil
         else { return false }
         let lifeCycle = LifeCycle(planner: planner, set: set)
         if let step = lifeCycle.dueStep { return lifeCycle.obstacle(to: step) == nil }

@@ -129,7 +129,7 @@ struct DecodingPlanner<Map: ClusterMap> {
         var change = MemberChange(drop: drop, replication: replication)
         change.transition = .toPlain
         change.retire = set.row.encodings.listed.map(\.encoding.id).filter {
-            !set.isUsedByOutsider($0, planner.scheduler.notes[set.id])
+            !set.isUsedByOutsider($0, planner.scheduler.states[set.id])
         }
         let removals: [Step] = drop.map { .remove($0, .proof) } + [.erasure(.removeRetired)]
         return [.verify(without: drop), .reconfigure(change)] + removals

@@ -47,7 +47,7 @@ struct EncodingDriver<Map: ClusterMap> {
         guard set.isWhole else { return .idle }
         let unused = row.encodings.listed.map(\.encoding.id).filter { id in
             !set.members.contains { $0.base?.id == id }
-                && !set.isUsedByOutsider(id, planner.scheduler.notes[set.id])
+                && !set.isUsedByOutsider(id, planner.scheduler.states[set.id])
         }
         return unused.isEmpty || !set.bases.allSatisfy(\.isComplete)
             ? .idle : .needsRetirement(unused)

@@ -10,7 +10,7 @@ struct EncodingPlanner<Map: ClusterMap> {
     private var map: Map { planner.map }
     private var preconditions: Preconditions<Map> { planner.preconditions(of: self.set) }
     private var row: VolumeRow { self.set.row }
-    private var note: VolumeSchedulingState? { planner.scheduler.notes[self.set.id] }
+    private var state: VolumeSchedulingState? { planner.scheduler.states[self.set.id] }
     private var shardPlanner: ShardPlanner<Map> { ShardPlanner(planner: planner, set: self.set) }
     private var driver: EncodingDriver<Map> { EncodingDriver(planner: planner, set: self.set) }
 
@@ -74,7 +74,7 @@ struct EncodingPlanner<Map: ClusterMap> {
         func rank(_ member: ObservedReplica) -> (UInt32, Int, Int, Double) {
             (
                 member.status?.damagedFiles ?? 0, member.base == nil ? 0 : 1,
-                note?.failedTargets.firstIndex(of: member.server.key) ?? -1,
+                state?.failedTargets.firstIndex(of: member.server.key) ?? -1,
                 planner.targets.fill(member.server.key, row.diskType)
             )
         }
@@ -232,7 +232,7 @@ struct EncodingPlanner<Map: ClusterMap> {
         }
         if set.isWhole { return try shardPlanner.rebuild(base.lacking, of: base) }
         // A rebuild that cannot succeed must not keep the volume from getting its members.
-        guard note?.isBeyondRepair != true else { return nil }
+        guard state?.isBeyondRepair != true else { return nil }
         return try? shardPlanner.rebuild(base.lacking, of: base)
     }
 

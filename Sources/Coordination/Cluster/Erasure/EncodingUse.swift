@@ -111,11 +111,11 @@ extension ReplicaSet {
         }
     }
 
-    func obsoleteShards(_ note: VolumeSchedulingState?) -> [ObservedShard] {
+    func obsoleteShards(_ state: VolumeSchedulingState?) -> [ObservedShard] {
         let retired = shards.filter {
             row.encodings.retired.contains($0.encoding) && !$0.server.isSilent
         }
-        let obsolete = retired.isEmpty ? [] : obsoleteEncodings(note)
+        let obsolete = retired.isEmpty ? [] : obsoleteEncodings(state)
         return retired.filter { obsolete.contains($0.encoding) }
     }
 
@@ -123,18 +123,18 @@ extension ReplicaSet {
     ///
     /// After servers were restored from snapshots, retired shards may be all that is left. They are
     /// therefore kept until the members show that the volume can be read without them.
-    func obsoleteEncodings(_ note: VolumeSchedulingState?) -> [EncodingID] {
+    func obsoleteEncodings(_ state: VolumeSchedulingState?) -> [EncodingID] {
         let retired = row.encodings.retired
         guard isLive, !retired.isEmpty else { return retired }
         guard hasSource, !members.contains(where: row.isStranded), bases.allSatisfy(\.isReadable)
         else { return [] }
-        return retired.filter { !isUsedByOutsider($0, note) }
+        return retired.filter { !isUsedByOutsider($0, state) }
     }
 
     /// Returns whether a non-member that may have changes of its own reads from an encoding.
-    func isUsedByOutsider(_ encoding: EncodingID, _ note: VolumeSchedulingState?) -> Bool {
+    func isUsedByOutsider(_ encoding: EncodingID, _ state: VolumeSchedulingState?) -> Bool {
         ReplicaEvidence(self).unproven.contains {
-            $0.base?.id == encoding && note?.uniqueFiles(in: $0.directory, of: self) != 0
+            $0.base?.id == encoding && state?.uniqueFiles(in: $0.directory, of: self) != 0
         }
     }
 

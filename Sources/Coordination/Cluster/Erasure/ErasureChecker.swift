@@ -5,7 +5,7 @@ import ReplicaControl
 /// The part of ``Checker`` that keeps shards complete and well placed, and finishes or undoes
 /// interrupted encodes, decodes and conversions.
 struct ErasureChecker<Map: ClusterMap> {
-    typealias Note = VolumeSchedulingState
+    typealias State = VolumeSchedulingState
 
     let planner: Planner<Map>
     let set: ReplicaSet
@@ -15,32 +15,33 @@ struct ErasureChecker<Map: ClusterMap> {
     private var encodings: EncodingPlanner<Map> { EncodingPlanner(planner: planner, set: self.set) }
 
     /// Returns the job that `plan` makes, unless its kind is backing off; notes any obstacle.
-    private func attempt(_ note: inout Note, _ plan: () throws -> Job?) -> Job? {
+    private func attempt(_ state: inout State, _ plan: () throws -> Job?) -> Job? {
         do {
-            return try plan().flatMap { note.mayTry($0.kind, now: now) ? $0 : nil }
+            return try plan().flatMap { state.mayTry($0.kind, now: now) ? $0 : nil }
         } catch {
-            if let obstacle = error as? Obstacle { note.add(obstacle, now: now) }
+            if let obstacle = error as? Obstacle { state.add(obstacle, now: now) }
             return nil
         }
     }
 
     /// Returns a job for the damaged shards, and for those that are missing for the repair delay.
-    func rebuild(_ note: inout Note) -> Job? {
+    func rebuild(_ state: inout State) -> Job? {
         let incomplete = set.shardSets.filter { !$0.isComplete }
         let hasMissing = incomplete.contains { !$0.missing.isEmpty }
-        note.shardsMissingSince = hasMissing ? note.shardsMissingSince ?? now : nil
-        if incomplete.isEmpty { note.isBeyondRepair = false }
+        state.shardsMissingSince = hasMissing ? state.shardsMissingSince ?? now : nil
+        if incomplete.isEmpty { state.isBeyondRepair = false }
         var isOverdue = false
-        if let since = note.shardsMissingSince, var delay = planner.scheduler.settings.repairDelay {
+        if let since = state.shardsMissingSince, var delay = planner.scheduler.settings.repairDelay
+        {
             if planner.scheduler.areMissingShardsLost {
                 delay = min(delay, DiskReplacements.shardDelay)
             }
             let earliest = planner.conditions.isWarmingUp ? now + .seconds(1) : now
-            isOverdue = note.hasReached(max(since + delay, earliest), now: now)
+            isOverdue = state.hasReached(max(since + delay, earliest), now: now)
         }
         for base in incomplete.reversed() {
             let due = base.lacking.filter { isOverdue || !base.missing.contains($0) }
-            if !due.isEmpty, let job = attempt(&note, { try shards.rebuild(due, of: base) }) {
+            if !due.isEmpty, let job = attempt(&state, { try shards.rebuild(due, of: base) }) {
                 return job
             }
         }
@@ -50,9 +51,9 @@ struct ErasureChecker<Map: ClusterMap> {
     /// Returns whether a rebuild or a move is to come that restores the protection of the shards.
     ///
     /// One that is blocked or fails does not count, because other jobs may have to make room for it.
-    func awaitsRepair(_ note: Note) -> Bool {
-        guard set.isLive, note.obstacle.isEmpty,
-            note.errors[.rebuild] == nil, note.errors[.placement] == nil
+    func awaitsRepair(_ state: State) -> Bool {
+        guard set.isLive, state.obstacle.isEmpty,
+            state.errors[.rebuild] == nil, state.errors[.placement] == nil
         else { return false }
         return set.shardSets.contains {
             $0.isReadable
@@ -60,17 +61,17 @@ struct ErasureChecker<Map: ClusterMap> {
         }
     }
 
-    func conversion(_ note: inout Note) -> Job? {
-        attempt(&note) {
+    func conversion(_ state: inout State) -> Job? {
+        attempt(&state) {
             try ExtractionPlanner(planner: planner, set: set).conversion(force: false)
         }
     }
 
     /// Returns a job that removes what is obsolete; it also applies to a deleted volume.
-    func cleanup(_ note: inout Note) -> Job? {
+    func cleanup(_ state: inout State) -> Job? {
         guard !set.row.encodings.isEmpty else { return nil }
-        let hasObsolete = !set.obsoleteShards(note).isEmpty
-        return attempt(&note) {
+        let hasObsolete = !set.obsoleteShards(state).isEmpty
+        return attempt(&state) {
             var steps = ExtractionPlanner(planner: planner, set: set).freezingOfLateHolders
             if hasObsolete { steps.append(.erasure(.removeRetired)) }
             return steps.isEmpty ? nil : Job(.cleanup, set, steps)
@@ -78,22 +79,22 @@ struct ErasureChecker<Map: ClusterMap> {
     }
 
     /// Returns the next job toward one base for all members, and enough members for that base.
-    func progress(_ note: inout Note) -> Job? {
+    func progress(_ state: inout State) -> Job? {
         guard
             !set.row.encodings.isEmpty || set.replicas.contains(where: { $0.observed?.base != nil })
         else { return nil }
-        return attempt(&note, encodings.removalOfStranded)
-            ?? EncodingDriver(planner: planner, set: set).nextJob { note.mayTry($0, now: now) }
+        return attempt(&state, encodings.removalOfStranded)
+            ?? EncodingDriver(planner: planner, set: set).nextJob { state.mayTry($0, now: now) }
     }
 
     /// Returns the next job toward one well placed copy of each shard.
-    func upkeep(_ note: inout Note) -> Job? {
+    func upkeep(_ state: inout State) -> Job? {
         guard !set.row.encodings.isEmpty else { return nil }
-        if let job = cleanup(&note) { return job }
+        if let job = cleanup(&state) { return job }
         for base in set.shardSets.reversed() {
-            if let job = attempt(&note, { shards.removalOfSurplus(base) }) { return job }
-            if let job = attempt(&note, { try shards.drain(base) }) { return job }
-            if let job = attempt(&note, { try spreading(of: base) }) { return job }
+            if let job = attempt(&state, { shards.removalOfSurplus(base) }) { return job }
+            if let job = attempt(&state, { try shards.drain(base) }) { return job }
+            if let job = attempt(&state, { try spreading(of: base) }) { return job }
         }
         return nil
     }

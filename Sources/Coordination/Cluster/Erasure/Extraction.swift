@@ -91,9 +91,9 @@ struct Extraction {
             let reply = try await ShardRun(job).perform(.extract(extraction), on: target)
             job.reportLoss(of: reply.lostFiles, on: target)
         } catch {
-            job.updateNote { note in
-                note.addFailedTarget(target.key)
-                note.isBeyondRepair = error.kind == .refused
+            job.updateState { state in
+                state.addFailedTarget(target.key)
+                state.isBeyondRepair = error.kind == .refused
             }
             throw error
         }
@@ -103,7 +103,7 @@ struct Extraction {
             return map.replicas(of: id).first { $0.server.key == target.key }?.status
         }
         if status == nil, hasExpired, set.hasOnlyShards {
-            job.updateNote { $0.expiredEncodings.formUnion(set.salvageableEncodings) }
+            job.updateState { $0.expiredEncodings.formUnion(set.salvageableEncodings) }
             throw StepError(
                 .refused,
                 "the files in the shards of volume \(id) have expired: see weed cluster status")

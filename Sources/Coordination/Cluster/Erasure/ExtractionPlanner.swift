@@ -187,7 +187,7 @@ struct ExtractionPlanner<Map: ClusterMap> {
         _ kind: Job.Kind, bytes: UInt64, on chosen: ConnectedServer?, acceptsLoss: Bool
     ) throws(Obstacle) -> Job {
         let type = set.row.diskType
-        let failed = planner.scheduler.notes[set.id]?.failedTargets ?? []
+        let failed = planner.scheduler.states[set.id]?.failedTargets ?? []
         let near = set.shards.map(\.server.key)
         func rank(_ server: ConnectedServer) -> (Int, Int, Double) {
             (

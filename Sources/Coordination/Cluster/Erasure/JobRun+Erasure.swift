@@ -40,8 +40,8 @@ extension JobRun {
         case .removeCopy(let shard, let server, let other):
             try await shards.removeCopy(shard, from: server, keeping: other)
         case .removeRetired:
-            let note = try environment.withState { [id] scheduler, _, _ in scheduler.notes[id] }
-            try await shards.remove(currentShards().obsoleteShards(note))
+            let state = try environment.withState { [id] scheduler, _, _ in scheduler.states[id] }
+            try await shards.remove(currentShards().obsoleteShards(state))
         case .removeUnlisted: try await shards.remove(currentShards().unlistedShards)
         case .freeze(let servers, let converts):
             frozen = try await Extraction(self).freeze(on: servers, converts: converts)

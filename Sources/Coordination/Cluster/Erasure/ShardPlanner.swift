@@ -8,7 +8,7 @@ struct ShardPlanner<Map: ClusterMap> {
     let set: ReplicaSet
 
     private var map: Map { planner.map }
-    private var note: VolumeSchedulingState? { planner.scheduler.notes[self.set.id] }
+    private var state: VolumeSchedulingState? { planner.scheduler.states[self.set.id] }
 
     /// The failure domain of a new encoding, which the raised replication setting does not affect.
     var domain: FailureDomain {
@@ -89,7 +89,7 @@ struct ShardPlanner<Map: ClusterMap> {
 
     /// Returns the candidates without those to which a write has failed last, but at least half.
     private func trusted(_ candidates: [ShardPlacement.Candidate]) -> [ShardPlacement.Candidate] {
-        let failed = (note?.failedTargets ?? []).suffix(candidates.count / 2)
+        let failed = (state?.failedTargets ?? []).suffix(candidates.count / 2)
         return candidates.filter { !failed.contains($0.server.key) }
     }
 
@@ -123,7 +123,7 @@ struct ShardPlanner<Map: ClusterMap> {
         beside claim: RoomClaim? = nil
     ) -> Layout? {
         let all = candidates(ratio, bytes: bytes, beside: claim, isNew: true)
-        for pool in note?.failedTargets.isEmpty == false ? [trusted(all), all] : [all] {
+        for pool in state?.failedTargets.isEmpty == false ? [trusted(all), all] : [all] {
             var placement = ShardPlacement(ratio, asked ?? domain)
             let targets = placement.place(Array(0..<ratio.total), on: pool)
             if targets.count == ratio.total, placement.keepsRule { return (targets, placement) }
@@ -174,7 +174,7 @@ struct ShardPlanner<Map: ClusterMap> {
             // A damaged copy is replaced where it is, which needs no further slot.
             let old = shards.damaged.first {
                 $0.number == number && !map.isDrained($0)
-                    && note?.failedTargets.contains($0.server.key) != true
+                    && state?.failedTargets.contains($0.server.key) != true
                     && Room(of: $0.server, for: set, planner).shardCount(
                         ofSize: $0.status.size, keepsReserve: false) > 0
             }
@@ -188,7 +188,7 @@ struct ShardPlanner<Map: ClusterMap> {
             throw obstacle("no server can take a shard: add one", ratio, bytes: bytes)
         }
         // After a failure, one server at a time shows which of them is at fault.
-        if note?.errors[.rebuild] != nil { targets.removeAll { $0.server != first.server } }
+        if state?.errors[.rebuild] != nil { targets.removeAll { $0.server != first.server } }
         var job = job(.rebuild, shards, writing: targets)
         job.isUrgent = shards.protection.servers == 0
         return job
@@ -237,7 +237,7 @@ struct ShardPlanner<Map: ClusterMap> {
     ) -> Job {
         var moves = moves
         // After a failure, one server at a time shows which of them is at fault.
-        if note?.errors[kind] != nil, kind == .drain {
+        if state?.errors[kind] != nil, kind == .drain {
             moves = moves.filter { $1.server == moves[0].1.server }
         }
         var job = job(kind, shards, writing: moves.map(\.1))
@@ -290,7 +290,7 @@ struct ShardPlanner<Map: ClusterMap> {
         }
         let all = candidates(shards.ratio, bytes: encoding.baseSize, holders: present.holders)
         let best = place(on: all)
-        guard let failed = all.firstIndex(where: { $0.server.key == note?.failedTargets.last })
+        guard let failed = all.firstIndex(where: { $0.server.key == state?.failedTargets.last })
         else { return best }
         // A server to which a write has failed gets further shards only if nothing else helps.
         var others = all

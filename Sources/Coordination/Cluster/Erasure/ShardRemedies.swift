@@ -63,7 +63,7 @@ struct ShardRemedies<Map: ClusterMap> {
     }
 
     private func forUnfinishedConversion() -> JobRequest? {
-        let isStuck = volume.job == nil && (wasRefused || volume.note?.obstacle.isEmpty == false)
+        let isStuck = volume.job == nil && (wasRefused || volume.state?.obstacle.isEmpty == false)
         guard isStuck else { return nil }
         let conversion = ExtractionPlanner(planner: planner, set: set)
         if conversion.holders.isEmpty { return .delete }
@@ -77,7 +77,7 @@ struct ShardRemedies<Map: ClusterMap> {
         if conversion.isUnconverted { return .decode(force: conversion.lacksShards) }
         let haveLastCopies =
             set.hasOnlyShards
-            && !set.salvageableEncodings.isSubset(of: volume.note?.expiredEncodings ?? [])
+            && !set.salvageableEncodings.isSubset(of: volume.state?.expiredEncodings ?? [])
         if haveLastCopies { return .decode(force: true) }
         // Only active members show that a live volume does without these shards.
         if set.isLive, !set.isActive { return nil }
@@ -88,7 +88,7 @@ struct ShardRemedies<Map: ClusterMap> {
 
     /// Returns whether merging a non-member has failed, and its base is gone for good.
     func isBeyondMerging(_ directory: DirectoryID?) -> Bool {
-        guard volume.note?.errors[.merge] != nil, let replica = directory.flatMap(set.replica(in:))
+        guard volume.state?.errors[.merge] != nil, let replica = directory.flatMap(set.replica(in:))
         else { return false }
         return set.hasDoubtfulBase(replica) && !isServerAway
     }
@@ -100,7 +100,7 @@ struct ShardRemedies<Map: ClusterMap> {
     }
 
     /// Whether a server has refused the last rebuild or conversion.
-    private var wasRefused: Bool { volume.note?.isBeyondRepair == true }
+    private var wasRefused: Bool { volume.state?.isBeyondRepair == true }
 
     /// Whether a rebuild was refused for lost data, and a member is there to decode the rest.
     ///
@@ -112,7 +112,7 @@ struct ShardRemedies<Map: ClusterMap> {
 
     /// The one member whose base is lost, if the others have its files and no removal has failed.
     private var onlyUnreadableMember: ObservedReplica? {
-        guard self.set.isAuditable, volume.note?.errors[.remove] == nil else { return nil }
+        guard self.set.isAuditable, volume.state?.errors[.remove] == nil else { return nil }
         let lost = self.set.shardSets.filter { !$0.isReadable }.map(\.encoding.id)
         let unreadable = self.set.members.filter { member in lost.contains { $0 == member.base?.id }
         }

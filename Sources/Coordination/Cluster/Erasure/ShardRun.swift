@@ -49,9 +49,9 @@ struct ShardRun: Sendable {
         do throws(StepError) {
             try await perform(.write(write), on: try job.server(worker))
         } catch {
-            job.updateNote { note in
-                if targets.allSatisfy({ $0.server == worker }) { note.addFailedTarget(worker) }
-                note.isBeyondRepair = error.kind == .refused
+            job.updateState { state in
+                if targets.allSatisfy({ $0.server == worker }) { state.addFailedTarget(worker) }
+                state.isBeyondRepair = error.kind == .refused
             }
             throw error
         }

@@ -170,7 +170,7 @@ package struct DrainHealth: Sendable {
         let elsewhere = set.shards.filter { !directories.contains($0.directory) }
         let rest = set.shardSets.map { ShardSet($0.encoding, among: elsewhere) }
         // A copy that cannot be deleted, as on a read-only disk, must not block the drain forever.
-        let isUndeletable = volume.note?.errors[.cleanup] != nil
+        let isUndeletable = volume.state?.errors[.cleanup] != nil
         let shards = set.shards.filter { shard in
             directories.contains(shard.directory)
                 && !set.row.encodings.retired.contains(shard.encoding)
@@ -214,7 +214,7 @@ package struct DrainHealth: Sendable {
             guard
                 let issue = volume.issues(in: replica.directory).first(where: { $0.kind != .stale })
             else { continue }
-            if issue.kind == .uncompared, volume.note?.errors[.compare] == nil {
+            if issue.kind == .uncompared, volume.state?.errors[.compare] == nil {
                 isBusy = true
             } else {
                 problems.append(problem(issue, of: volume))
@@ -224,7 +224,7 @@ package struct DrainHealth: Sendable {
             isBusy = true
         }
         let wasHere = !here.isEmpty || directories.contains { set.row[$0] != nil }
-        let isBlocked = volume.note?.obstacle.isEmpty == false
+        let isBlocked = volume.state?.obstacle.isEmpty == false
         if wasHere, volume.has(.misplaced), !isBlocked { isBusy = true }
         // Once the place is disconnected, a missing replica is a matter for repair, not for the drain.
         if wasHere, set.isLive, !set.isWhole, !volume.isHealthy, server != nil {
@@ -244,7 +244,7 @@ package struct DrainHealth: Sendable {
         case .redundant:
             // Only the deletion of this replica remains. If that fails, as on a read-only disk, it
             // must not block the drain forever.
-            let errors = volume.note?.errors ?? [:]
+            let errors = volume.state?.errors ?? [:]
             return errors[.drain] == nil && errors[.cleanup] == nil
         default: return false
         }
@@ -255,13 +255,13 @@ package struct DrainHealth: Sendable {
     ) -> String? {
         guard replica.observed != nil else { return replica.absenceText }
         if let holder = conditions.lockHolder { return "\(holder) holds the admin lock" }
-        let errors = volume.note?.errors ?? [:]
+        let errors = volume.state?.errors ?? [:]
         guard replica.role == .member else {
             return volume.set.isWhole
                 ? errors[.cleanup] : "it is under-replicated: it must be repaired first"
         }
         guard volume.job == nil else { return nil }
-        if let obstacle = volume.note?.obstacle, !obstacle.isEmpty { return obstacle }
+        if let obstacle = volume.state?.obstacle, !obstacle.isEmpty { return obstacle }
         return volume.has(.notAdopted) ? "its id is too far above the cluster's largest" : nil
     }
 
@@ -270,13 +270,13 @@ package struct DrainHealth: Sendable {
     ) -> String? {
         if let holder = conditions.lockHolder { return "\(holder) holds the admin lock" }
         guard volume.job == nil else { return nil }
-        if let obstacle = volume.note?.obstacle, !obstacle.isEmpty { return obstacle }
+        if let obstacle = volume.state?.obstacle, !obstacle.isEmpty { return obstacle }
         let used = volume.set.shardSets.map(\.encoding.id)
         guard shards.contains(where: { used.contains($0.encoding) }) else {
             return
                 "no member uses its shards here, but they cannot be deleted yet: see weed cluster status"
         }
-        let errors = volume.note?.errors ?? [:]
+        let errors = volume.state?.errors ?? [:]
         return errors[.drain] ?? errors[.cleanup] ?? errors[.rebuild]
     }
 
@@ -291,7 +291,7 @@ package struct DrainHealth: Sendable {
             return "volume \(id) was deleted, but a replica here has files: see weed cluster status"
         default:
             return "volume \(id) has an unlisted replica here that could not be compared: "
-                + (volume.note?.errors[.compare] ?? "")
+                + (volume.state?.errors[.compare] ?? "")
         }
     }
 }

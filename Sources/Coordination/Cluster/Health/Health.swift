@@ -101,7 +101,7 @@ extension Health.Finding {
     fileprivate mutating func add(_ volume: VolumeHealth) {
         count += 1
         if examples.count < Health.exampleLimit { examples.append(volume) }
-        if let since = volume.note?.degradedSince ?? volume.note?.shardsMissingSince {
+        if let since = volume.state?.degradedSince ?? volume.state?.shardsMissingSince {
             degradedSince = min(degradedSince ?? since, since)
         }
     }

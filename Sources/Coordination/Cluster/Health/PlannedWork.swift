@@ -8,7 +8,7 @@ import ReplicaControl
 /// issue is a stage if the files have fewer copies than before, and than their plain replication asks for.
 struct PlannedWork {
     let set: ReplicaSet
-    let note: VolumeSchedulingState?
+    let state: VolumeSchedulingState?
     let job: Job?
     let catalog: Catalog
     /// The number of members with which the volume was healthy.
@@ -37,7 +37,7 @@ struct PlannedWork {
         let plain = set.row.encodings.plainReplication ?? set.row.replication
         switch issue.kind {
         case .inactive, .settingsDiffer: return replica.map(isBetweenEpochs) == true
-        case .unreplicatedChanges: return replica?.status.map { note?.isOutdated($0) } == true
+        case .unreplicatedChanges: return replica?.status.map { state?.isOutdated($0) } == true
         case .onlyStale: return switchedReplica != nil
         case .underReplicated:
             return set.members.count + (switchedReplica == nil ? 0 : 1) >= sufficientCopies

@@ -9,7 +9,7 @@ package struct VolumeHealth: Sendable {
     private static let expirySlack: UInt64 = 60
 
     package let set: ReplicaSet
-    package let note: VolumeSchedulingState?
+    package let state: VolumeSchedulingState?
     package let job: Job?
     package private(set) var issues: [VolumeIssue] = []
     /// Whether ``issues`` leaves out some that are only stages of ``PlannedWork``.
@@ -19,14 +19,14 @@ package struct VolumeHealth: Sendable {
         _ set: ReplicaSet, _ map: some ClusterMap, _ scheduler: Scheduler, _ conditions: Conditions
     ) {
         self.init(
-            set, note: scheduler.notes[set.id], job: scheduler.running[set.id],
+            set, state: scheduler.states[set.id], job: scheduler.running[set.id],
             acceptedID: map.acceptedVolumeID, conditions)
         // A tool's lock can hold the work up for any time.
         guard !issues.isEmpty, let members = scheduler.plannedWork[set.id],
             conditions.lockHolder == nil || job?.yieldsToTools == false
         else { return }
         let work = PlannedWork(
-            set: set, note: note, job: job, catalog: map.catalog, formerMembers: members)
+            set: set, state: state, job: job, catalog: map.catalog, formerMembers: members)
         isInTransition = issues.contains(where: work.explains)
         issues.removeAll(where: work.explains)
     }
@@ -38,16 +38,16 @@ package struct VolumeHealth: Sendable {
     package static func hasNoIssue(_ set: ReplicaSet, in map: some ClusterMap) -> Bool {
         guard set.isLive, set.isWhole, !set.replicatesWithoutEpochs else { return false }
         let anyTime = Conditions(now: .zero, wallSeconds: 0)
-        return VolumeHealth(set, note: nil, job: nil, acceptedID: map.acceptedVolumeID, anyTime)
+        return VolumeHealth(set, state: nil, job: nil, acceptedID: map.acceptedVolumeID, anyTime)
             .issues.isEmpty
     }
 
     private init(
-        _ set: ReplicaSet, note: VolumeSchedulingState?, job: Job?, acceptedID: VolumeID,
+        _ set: ReplicaSet, state: VolumeSchedulingState?, job: Job?, acceptedID: VolumeID,
         _ conditions: Conditions
     ) {
         self.set = set
-        self.note = note
+        self.state = state
         self.job = job
         guard set.isLive else {
             if set.row.stage == .deleted { checkDeleted() }
@@ -146,7 +146,7 @@ package struct VolumeHealth: Sendable {
             || set.awaitsStatus(of: member)
             || row.isStranded(member)
         {
-            add(note?.failing.contains(member.directory) == true ? .failing : .inactive, member)
+            add(state?.failing.contains(member.directory) == true ? .failing : .inactive, member)
         } else if info.collection != row.collection || info.ttl != row.ttl
             || (info.replication != row.replication
                 && set.members.count >= row.replication.writeQuorum)
@@ -169,7 +169,7 @@ package struct VolumeHealth: Sendable {
         if members.count == 1 || incomplete == members.count { return true }
         // The members may have different files damaged. A repair that achieves anything resets the
         // count of tries, so a second try means that the last one found nothing to copy.
-        return note?.errors[.heal] == nil && (note?.backOffs[.heal]?.tries ?? 0) > 1
+        return state?.errors[.heal] == nil && (state?.backOffs[.heal]?.tries ?? 0) > 1
     }
 
     /// Adds the issues of a volume that is in compatibility mode.
@@ -191,7 +191,7 @@ package struct VolumeHealth: Sendable {
             if replica.role == .joining, job?.target?.key == observed.server.key { continue }
             if ReplicaEvidence(set).provesStale(observed) {
                 add(.stale, observed)
-            } else if let count = note?.uniqueFiles(in: replica.directory, of: set) {
+            } else if let count = state?.uniqueFiles(in: replica.directory, of: set) {
                 add(count == 0 ? .stale : .uniqueFiles, observed, count: count)
             } else {
                 add(.uncompared, observed)

@@ -5,7 +5,7 @@ package import ReplicaControl
 extension Scheduler {
     /// The volumes that cannot take the step that their rule asks for, as last checked, by id.
     package var blockedSteps: [(volume: VolumeID, reason: String)] {
-        notes.keys.compactMap { id in notes[id]?.blockedStep.map { (id, $0) } }
+        states.keys.compactMap { id in states[id]?.blockedStep.map { (id, $0) } }
     }
 }
 

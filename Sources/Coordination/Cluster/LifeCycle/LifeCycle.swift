@@ -132,7 +132,7 @@ struct LifeCycle<Map: ClusterMap> {
         guard let seconds, set.hasFiles else { return false }
         let conditions = planner.conditions
         if isMisdated {
-            guard let (files, since) = planner.scheduler.notes[set.id]?.misdated else {
+            guard let (files, since) = planner.scheduler.states[set.id]?.misdated else {
                 return false
             }
             return files >= fileCount && conditions.now - since >= .seconds(seconds)
@@ -155,19 +155,19 @@ struct LifeCycle<Map: ClusterMap> {
 
     /// Returns the job for the step that is due, if it can start.
     ///
-    /// `note` records why a rule's step is blocked, and the age of a misdated volume.
-    func nextJob(_ note: inout VolumeSchedulingState) -> Job? {
+    /// `state` records why a rule's step is blocked, and the age of a misdated volume.
+    func nextJob(_ state: inout VolumeSchedulingState) -> Job? {
         let now = planner.conditions.now
-        let since = note.misdated.flatMap { $0.files >= fileCount ? $0.since : nil }
-        note.misdated =
+        let since = state.misdated.flatMap { $0.files >= fileCount ? $0.since : nil }
+        state.misdated =
             isMisdated && (!set.isEncoded || awaitsTier) ? (fileCount, since ?? now) : nil
         guard !planner.conditions.isWarmingUp, let step = dueStep, set.isWhole else { return nil }
         if let reason = reasonToYield(of: step) {
-            if step != .encodeFullVolume { note.blockedStep = reason }
+            if step != .encodeFullVolume { state.blockedStep = reason }
             return nil
         }
-        guard note.mayTry(step.kind, now: now) else {
-            if step != .encodeFullVolume { note.blockedStep = note.errors[step.kind] }
+        guard state.mayTry(step.kind, now: now) else {
+            if step != .encodeFullVolume { state.blockedStep = state.errors[step.kind] }
             return nil
         }
         guard step == .encodeFullVolume else {
@@ -178,7 +178,7 @@ struct LifeCycle<Map: ClusterMap> {
                 job?.followsRule = !isHalfMoved
                 return job
             } catch {
-                if error.kind != .busy { note.blockedStep = error.cause }
+                if error.kind != .busy { state.blockedStep = error.cause }
                 return nil
             }
         }
@@ -232,11 +232,11 @@ struct LifeCycle<Map: ClusterMap> {
             if error.kind != .busy { return error.cause }
         }
         if let reason = reasonToYield(of: step) { return reason }
-        let note = planner.scheduler.notes[set.id]
+        let state = planner.scheduler.states[set.id]
         // A drain or a correction of the placement comes first, even if it is blocked.
-        if let earlier = note?.obstacle, !earlier.isEmpty { return earlier }
+        if let earlier = state?.obstacle, !earlier.isEmpty { return earlier }
         let lock = planner.conditions.lockHolder.map { "\($0) holds the admin lock" }
-        return note?.errors[step.kind] ?? lock
+        return state?.errors[step.kind] ?? lock
     }
 
     /// Plans a step, and returns `nil` for an encode that is not worthwhile.

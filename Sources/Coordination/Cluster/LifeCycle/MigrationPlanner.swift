@@ -15,7 +15,7 @@ struct MigrationPlanner<Map: ClusterMap> {
 
     func nextMove() throws(Obstacle) -> Job {
         try planner.preconditions(of: set).requireMovable()
-        let failed = planner.scheduler.notes[set.id]?.failedTargets.last
+        let failed = planner.scheduler.states[set.id]?.failedTargets.last
         if let failed, let job = try? nextMove(avoidingDisksOf: failed) { return job }
         return try nextMove(avoidingDisksOf: nil)
     }

@@ -23,7 +23,7 @@ struct NamesPlanner<Map: ClusterMap> {
     }
 
     /// Returns the next job toward a stronger setting or a disk with room, if servers allow one.
-    func nextJob(_ note: inout VolumeSchedulingState) -> Job? {
+    func nextJob(_ state: inout VolumeSchedulingState) -> Job? {
         let current = set.row.replication
         let conditions = planner.conditions
         let crowded = set.members.filter { $0.server.nearlyFull.contains($0.directory) }
@@ -33,9 +33,11 @@ struct NamesPlanner<Map: ClusterMap> {
         else { return nil }
         let setting = raised(current)
         if let job = crowded.compactMap({ escape(of: $0) }).first ?? migration(toExceed: setting) {
-            return note.mayTry(job.kind, now: conditions.now) ? job : nil
+            return state.mayTry(job.kind, now: conditions.now) ? job : nil
         }
-        guard setting != current, note.mayTry(.replication, now: conditions.now) else { return nil }
+        guard setting != current, state.mayTry(.replication, now: conditions.now) else {
+            return nil
+        }
         return try? planner.resize(set, to: setting)
     }
 

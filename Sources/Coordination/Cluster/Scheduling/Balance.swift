@@ -222,7 +222,7 @@ package struct Balance: Sendable {
             let job = disks.move { set in
                 moved[set.id].map { now - $0 >= Balance.restTime } ?? true
                     && scheduler.running[set.id] == nil
-                    && (scheduler.notes[set.id]?.backOffs[.balance]?.retryAt ?? .zero) <= now
+                    && (scheduler.states[set.id]?.backOffs[.balance]?.retryAt ?? .zero) <= now
             }
             if let job { return job }
         }
@@ -356,7 +356,7 @@ extension Planner {
     ) throws(Obstacle) -> Job {
         let id = item.volume
         guard let set = ReplicaSet(id, in: map),
-            (scheduler.notes[id]?.backOffs[.balance]?.retryAt ?? .zero) <= conditions.now
+            (scheduler.states[id]?.backOffs[.balance]?.retryAt ?? .zero) <= conditions.now
         else { throw Obstacle(.refused, "it cannot be moved now") }
         let job =
             item.isShard

@@ -100,10 +100,10 @@ extension Checker {
     /// Those that the volume needs are members again for the reconfiguration that brings them up to date.
     private mutating func sidelineOutdatedMembers(_ row: inout VolumeRow) {
         guard row.stage == .adopting else { return }
-        note.lostEpochs.observe(set)
+        state.lostEpochs.observe(set)
         let sidelined = set.leftovers.filter { row[$0.directory] == .excluded }
         let all = set.members + sidelined
-        let order = note.lostEpochs.order(of: all)
+        let order = state.lostEpochs.order(of: all)
         // Without the epochs, as after an election, the comparison of the members has to decide.
         let outdated = (order?.outdated ?? sidelined.map(\.directory)).sorted()
         let places = set.wanted - (all.count - outdated.count)
@@ -142,7 +142,7 @@ extension Checker {
                 // A server that was disconnected may have another volume with the deleted one's id.
                 isForeign = running == nil && !observed.info.collection.isExactly(row.collection)
             } else if row.stage == .established, replica.role != .member {
-                let hasCurrentReport = observed.status.map(note.isOutdated) == false
+                let hasCurrentReport = observed.status.map(state.isOutdated) == false
                 isForeign = hasCurrentReport && row.isUnreliable(about: observed)
             }
             if isForeign { row.unlist(replica.directory) }
@@ -152,7 +152,7 @@ extension Checker {
         let foreignReplicas = set.members.filter {
             // Changes that the replica still remembers make a reconfiguration compare the members.
             hasFilesOfAnotherServer($0)
-                || (note.isBackFromBeingAlone($0) && $0.status?.hasUnreplicatedChanges == false)
+                || (state.isBackFromBeingAlone($0) && $0.status?.hasUnreplicatedChanges == false)
         }
         guard !foreignReplicas.isEmpty, foreignReplicas.count < row.members.count else { return }
         for foreignReplica in foreignReplicas { row.unlist(foreignReplica.directory) }
@@ -189,8 +189,9 @@ extension Checker {
             $0.isHeld && $0.status?.wasActive == false && row[$0.directory] == .retired
                 && isCurrent && evidence.hasKnownHistory($0)
         }
-        note.lateCopySince = late.isEmpty ? nil : note.lateCopySince ?? now
-        guard let since = note.lateCopySince, note.hasReached(since + Checker.joiningTime, now: now)
+        state.lateCopySince = late.isEmpty ? nil : state.lateCopySince ?? now
+        guard let since = state.lateCopySince,
+            state.hasReached(since + Checker.joiningTime, now: now)
         else { return }
         row.expectCopy(in: late.map(\.directory))
     }
@@ -198,11 +199,11 @@ extension Checker {
     private mutating func dropVanished(_ row: inout VolumeRow) {
         let gone = set.replicas.filter { $0.hasVanished || $0.absence == .removed }
         let hasJoining = gone.contains { $0.role == .joining }
-        note.abandonedSince = hasJoining ? note.abandonedSince ?? now : nil
+        state.abandonedSince = hasJoining ? state.abandonedSince ?? now : nil
         for replica in gone {
             if replica.role == .joining {
-                let due = (note.abandonedSince ?? now) + Checker.joiningTime
-                if note.hasReached(due, now: now) { row.retire(replica.directory) }
+                let due = (state.abandonedSince ?? now) + Checker.joiningTime
+                if state.hasReached(due, now: now) { row.retire(replica.directory) }
             } else if replica.role != .member || row.stage == .deleted {
                 row.retire(replica.directory)
             }
@@ -278,16 +279,16 @@ extension Checker {
     /// Completes an adoption and drops missing members, once their timeouts have passed.
     private mutating func endWaiting(_ row: inout VolumeRow) {
         if row.stage == .adopting {
-            note.completeSince = set.isWhole ? note.completeSince ?? now : nil
-            if let since = note.completeSince,
-                note.hasReached(since + Checker.adoptionTime, now: now)
+            state.completeSince = set.isWhole ? state.completeSince ?? now : nil
+            if let since = state.completeSince,
+                state.hasReached(since + Checker.adoptionTime, now: now)
             {
                 row.completeAdoption(without: LegacyEvidence.stale(in: set).map(\.directory))
             } else if !set.members.isEmpty, !ReplicaEvidence(set).mayMembersBeStale, isOverdue() {
                 row.completeAdoption()
             }
         } else {
-            note.completeSince = nil
+            state.completeSince = nil
         }
         // A missing member does not block writes if the connected members are known to be current,
         // so it is kept until the volume is fully replicated without it. A missing member that does
@@ -313,8 +314,8 @@ extension Checker {
     }
 
     private mutating func hasStalledTooLong() -> Bool {
-        guard let since = note.stalledSince else { return false }
+        guard let since = state.stalledSince else { return false }
         return lostDisks.explainWait
-            || (note.hasReached(since + Checker.stallTime, now: now) && !awaitsLateMember())
+            || (state.hasReached(since + Checker.stallTime, now: now) && !awaitsLateMember())
     }
 }

@@ -11,7 +11,7 @@ struct Checker<Map: ClusterMap> {
 
     let planner: Planner<Map>
     let set: ReplicaSet
-    var note: VolumeSchedulingState
+    var state: VolumeSchedulingState
     /// Whether the running job should be stopped, because a rebuild or a repair is waiting for it.
     var interruptsJob = false
     /// Whether the next job cannot be planned until those of other volumes have ended.
@@ -26,7 +26,7 @@ struct Checker<Map: ClusterMap> {
     /// What the check has found; it is valid after ``nextJob()``.
     var findings: VolumeFindings.Entry {
         VolumeFindings.Entry(
-            awaitsShardRepair: !self.set.row.encodings.isEmpty && erasure.awaitsRepair(note),
+            awaitsShardRepair: !self.set.row.encodings.isEmpty && erasure.awaitsRepair(state),
             hasUnreadableBase: hasUnreadableBase,
             isEncodePostponed: running == nil
                 && LifeCycle(planner: planner, set: self.set).isEncodePostponed,
@@ -55,11 +55,11 @@ struct Checker<Map: ClusterMap> {
     private var erasure: ErasureChecker<Map> { ErasureChecker(planner: planner, set: self.set) }
 
     mutating func nextJob() -> Job? {
-        expireNoteEntries()
+        expireStateEntries()
         // The catalog is older than the replicas, as after a restore of the masters. Correcting it
         // needs the epoch of every replica, listed or not, so wait for the servers to reconnect.
         if planner.conditions.isWarmingUp, ReplicaEvidence(set).isCatalogOutdated {
-            note.wake(at: now + .seconds(1))
+            state.wake(at: now + .seconds(1))
             return nil
         }
         if set.isAbandonedNames(in: map.catalog) {
@@ -68,10 +68,10 @@ struct Checker<Map: ClusterMap> {
             if set.row.revision == 0 { return nil }
         }
         if let change = bookkeeping() { return job(.record, [.record(change)]) }
-        if LostDisks.mayExplainWait(of: set) { note.wake(at: now + .seconds(1)) }
-        if needsReconfiguration(), note.mayTry(.reconfigure, now: now) {
-            let excluded = unwritable.exclusions(note)
-            note.sidelined += excluded.filter { !note.sidelined.contains($0) }
+        if LostDisks.mayExplainWait(of: set) { state.wake(at: now + .seconds(1)) }
+        if needsReconfiguration(), state.mayTry(.reconfigure, now: now) {
+            let excluded = unwritable.exclusions(state)
+            state.sidelined += excluded.filter { !state.sidelined.contains($0) }
             return Job(.reconfigure, set, [.reconfigure(MemberChange(drop: excluded))])
         }
         if case let notices = notices(), !notices.isEmpty,
@@ -80,16 +80,16 @@ struct Checker<Map: ClusterMap> {
             return job
         }
         let erasure = erasure
-        if set.row.stage == .converting { return running == nil ? erasure.conversion(&note) : nil }
-        let rebuild = erasure.rebuild(&note)
+        if set.row.stage == .converting { return running == nil ? erasure.conversion(&state) : nil }
+        let rebuild = erasure.rebuild(&state)
         if let running {
             let delaysRebuild = rebuild != nil && running.kind == .vacuum
             interruptsJob = (delaysRebuild || delaysRepair(running)) && running.isStoppable
             return nil
         }
-        guard set.isLive else { return deletion() ?? erasure.cleanup(&note) }
+        guard set.isLive else { return deletion() ?? erasure.cleanup(&state) }
         // Members come before shards, because a thin replica is copied quickly.
-        if let job = erasure.progress(&note) { return job }
+        if let job = erasure.progress(&state) { return job }
         do throws(Obstacle) {
             if var job = try redundancy() {
                 let hasLastMember = set.members.count == 1 && !set.row.isResizing
@@ -99,18 +99,18 @@ struct Checker<Map: ClusterMap> {
         } catch {
             add(error)
         }
-        if let job = rebuild ?? maintenanceJob() ?? erasure.upkeep(&note) { return job }
-        if let job = unwritable.evacuation(&note) { return job }
+        if let job = rebuild ?? maintenanceJob() ?? erasure.upkeep(&state) { return job }
+        if let job = unwritable.evacuation(&state) { return job }
         // A move to another disk type can misplace members meanwhile, so only a drain comes first.
         let lifeCycle = LifeCycle(planner: planner, set: set)
         if lifeCycle.isHalfMoved, !set.members.contains(where: map.isDrained),
-            let job = lifeCycle.nextJob(&note)
+            let job = lifeCycle.nextJob(&state)
         {
             return job
         }
         do throws(Obstacle) {
-            return try relocation() ?? NamesPlanner(planner: planner, set: set)?.nextJob(&note)
-                ?? lifeCycle.nextJob(&note)
+            return try relocation() ?? NamesPlanner(planner: planner, set: set)?.nextJob(&state)
+                ?? lifeCycle.nextJob(&state)
         } catch {
             add(error)
             return nil
@@ -120,7 +120,7 @@ struct Checker<Map: ClusterMap> {
     /// Returns whether the repair of a member that was lost during a job would have to wait for the object store.
     private mutating func delaysRepair(_ job: Job) -> Bool {
         let findsObjects = if case .erasure(.findObjects) = job.step { true } else { false }
-        guard job.kind == .tier || findsObjects, let since = note.degradedSince,
+        guard job.kind == .tier || findsObjects, let since = state.degradedSince,
             let begun = job.begunAt, since > begun
         else { return false }
         let isRequested = planner.scheduler.waiting.contains {
@@ -130,51 +130,53 @@ struct Checker<Map: ClusterMap> {
     }
 
     private mutating func add(_ obstacle: Obstacle) {
-        note.add(obstacle, now: now)
+        state.add(obstacle, now: now)
         if obstacle.isQueue { isWaitingForOtherJobs = true }
     }
 
-    private mutating func expireNoteEntries() {
-        note.wakeAt = nil
-        note.obstacle = ""
-        note.blockedStep = nil
-        for (kind, backOff) in note.backOffs where note.hasReached(backOff.forgetAt, now: now) {
-            note.backOffs[kind] = nil
-            note.errors[kind] = nil
+    private mutating func expireStateEntries() {
+        state.wakeAt = nil
+        state.obstacle = ""
+        state.blockedStep = nil
+        for (kind, backOff) in state.backOffs where state.hasReached(backOff.forgetAt, now: now) {
+            state.backOffs[kind] = nil
+            state.errors[kind] = nil
         }
-        note.failing.removeAll { [set] id in
+        state.failing.removeAll { [set] id in
             set.members.first { $0.directory == id }.map(set.isActive) ?? true
         }
         // If every member failed to reconcile, the fault may lie with the replica that they copied
         // from, and no member is left to repair from. Clear the list to retry them all.
-        if set.responsive.allSatisfy({ note.failing.contains($0.directory) }) { note.failing = [] }
-        let isDegraded = set.isLive && (!set.isWhole || !note.failing.isEmpty)
-        note.degradedSince = isDegraded ? note.degradedSince ?? now : nil
-        note.stalledSince = isStalled ? note.stalledSince ?? now : nil
-        let hasUnwritable = set.members.contains(where: \.isUnwritable)
-        note.unwritableSince = hasUnwritable ? note.unwritableSince ?? now : nil
-        note.sidelined.removeAll { [set] in set.replica(in: $0)?.isUnwritable != true }
-        if set.row.mode != .compatibility || set.row.hasDiverged || !set.isLive {
-            note.lostEpochs = LostEpochs()
+        if set.responsive.allSatisfy({ state.failing.contains($0.directory) }) {
+            state.failing = []
         }
-        note.resets = note.resets.filter { [note, set] openID, _ in
+        let isDegraded = set.isLive && (!set.isWhole || !state.failing.isEmpty)
+        state.degradedSince = isDegraded ? state.degradedSince ?? now : nil
+        state.stalledSince = isStalled ? state.stalledSince ?? now : nil
+        let hasUnwritable = set.members.contains(where: \.isUnwritable)
+        state.unwritableSince = hasUnwritable ? state.unwritableSince ?? now : nil
+        state.sidelined.removeAll { [set] in set.replica(in: $0)?.isUnwritable != true }
+        if set.row.mode != .compatibility || set.row.hasDiverged || !set.isLive {
+            state.lostEpochs = LostEpochs()
+        }
+        state.resets = state.resets.filter { [state, set] openID, _ in
             set.replicas.compactMap(\.observed?.status).contains {
-                $0.openID == openID && note.isOutdated($0)
+                $0.openID == openID && state.isOutdated($0)
             }
         }
-        note.comparisons = note.comparisons.filter { [note, set] directory, _ in
-            note.uniqueFiles(in: directory, of: set) != nil
+        state.comparisons = state.comparisons.filter { [state, set] directory, _ in
+            state.uniqueFiles(in: directory, of: set) != nil
         }
     }
 
     /// Returns a new job, or `nil` while jobs of this kind are backing off.
     private mutating func job(_ kind: Job.Kind, _ steps: [Step], load: Load = .light) -> Job? {
-        note.mayTry(kind, now: now) ? Job(kind, set, steps, load: load) : nil
+        state.mayTry(kind, now: now) ? Job(kind, set, steps, load: load) : nil
     }
 
     /// Whether a member has been missing for the repair delay, or cannot return.
     mutating func isOverdue() -> Bool {
-        guard let since = note.degradedSince, let delay = planner.scheduler.settings.repairDelay
+        guard let since = state.degradedSince, let delay = planner.scheduler.settings.repairDelay
         else { return false }
         let replacements = DiskReplacements(map.catalog, planner.conditions, repairDelay: delay)
         let lostDisks = lostDisks
@@ -182,13 +184,13 @@ struct Checker<Map: ClusterMap> {
             (set.hasSource || lostDisks.explainWait)
             && replacements.explainAbsence(of: set.awaited.map(\.directory))
         let isLost = isReplaced || lostDisks.needRepairNow
-        return (isLost || note.hasReached(since + delay, now: now)) && !awaitsLateMember()
+        return (isLost || state.hasReached(since + delay, now: now)) && !awaitsLateMember()
     }
 
     /// Returns whether a missing member may still report to the new leader.
     mutating func awaitsLateMember() -> Bool {
         guard planner.conditions.isWarmingUp, set.hasUnreportedMember else { return false }
-        note.wake(at: now + .seconds(1))
+        state.wake(at: now + .seconds(1))
         return true
     }
 
@@ -203,7 +205,7 @@ struct Checker<Map: ClusterMap> {
         guard !isActive || set.hasRepairableGap, set.hasSource, set.responsive.count >= set.quorum
         else { return false }
         guard !awaitsForcedDecode else { return false }
-        return set.missing.isEmpty || note.hasReached(Checker.reconnectTime, now: now)
+        return set.missing.isEmpty || state.hasReached(Checker.reconnectTime, now: now)
     }
 
     /// Whether the members are left inactive until a forced decode has rewritten all of them.
@@ -220,10 +222,10 @@ struct Checker<Map: ClusterMap> {
         guard running == nil, set.canLeaveCompatibility else { return false }
         guard set.row.hasDiverged else { return true }
         // Recheck diverged members periodically, since an operator or a tool may have fixed them.
-        let due = note.nextComparison ?? now + .seconds(600)
-        note.nextComparison = due
-        guard note.hasReached(due, now: now) else { return false }
-        note.nextComparison = nil
+        let due = state.nextComparison ?? now + .seconds(600)
+        state.nextComparison = due
+        guard state.hasReached(due, now: now) else { return false }
+        state.nextComparison = nil
         return true
     }
 
@@ -261,11 +263,11 @@ struct Checker<Map: ClusterMap> {
         guard !set.hasSource || set.responsive.count < set.quorum else {
             // The replica will soon be activated. Redirect its reads to a witness only if the last
             // reconfiguration failed.
-            return note.errors[.reconfigure] == nil ? nil : notice
+            return state.errors[.reconfigure] == nil ? nil : notice
         }
         notice.servesReads = lostDisks.letsRead(from: status)
         if !set.missing.contains(where: { $0.absence == .opening }),
-            note.hasReached(Checker.reconnectTime, now: now)
+            state.hasReached(Checker.reconnectTime, now: now)
         {
             // Keep SeaweedFS's wording, which clients recognize.
             notice.reason =
@@ -278,15 +280,15 @@ struct Checker<Map: ClusterMap> {
     // MARK: Redundancy
 
     private mutating func redundancy() throws(Obstacle) -> Job? {
-        let healthyMembers = set.members.count - note.failing.count
+        let healthyMembers = set.members.count - state.failing.count
         guard healthyMembers < set.wanted, healthyMembers > 0, set.row.stage == .established else {
             return nil
         }
         for job in [planner.rejoin(set), planner.readmission(set)] {
-            if let job, note.mayTry(job.kind, now: now), !awaitsLateMember() { return job }
+            if let job, state.mayTry(job.kind, now: now), !awaitsLateMember() { return job }
         }
         let isWanted = set.row.isResizing && set.missing.isEmpty
-        guard isOverdue() || isWanted, note.mayTry(.repair, now: now) else { return nil }
+        guard isOverdue() || isWanted, state.mayTry(.repair, now: now) else { return nil }
         return try planner.repair(set)
     }
 
@@ -337,12 +339,12 @@ struct Checker<Map: ClusterMap> {
         }
         if set.isWhole, set.isActive,
             let leftover = set.leftovers.first(where: unwritable.canDelete),
-            note.mayTry(.cleanup, now: now)
+            state.mayTry(.cleanup, now: now)
         {
             return planner.cleanup(leftover, of: set)
         }
         // A replica that is still a member has not waited for the repair delay.
-        if set.isWhole, set.isActive, note.mayTry(.remove, now: now),
+        if set.isWhole, set.isActive, state.mayTry(.remove, now: now),
             let job = UnopenableReplicas(planner: planner, set: set).removal()
         {
             return job
@@ -355,7 +357,7 @@ struct Checker<Map: ClusterMap> {
             let unknown = ReplicaEvidence(set).unproven.first(where: {
                 // An adoption has shown such a replica to be outdated, and will bring it up to date.
                 let isSidelined = set.row.stage == .adopting && set.row[$0.directory] == .excluded
-                return !isSidelined && note.uniqueFiles(in: $0.directory, of: set) == nil
+                return !isSidelined && state.uniqueFiles(in: $0.directory, of: set) == nil
             })
         else { return nil }
         var job = job(.compare, [.compare(unknown.directory)], load: .scan)
@@ -372,28 +374,28 @@ struct Checker<Map: ClusterMap> {
             set.members.allSatisfy(\.isEmpty),
             let seconds = LifeCycle(planner: planner, set: set).emptyLifetime
         else {
-            note.emptySince = nil
+            state.emptySince = nil
             return nil
         }
-        let since = note.emptySince ?? now
-        note.emptySince = since
+        let since = state.emptySince ?? now
+        state.emptySince = since
         let lifetime = Duration.seconds(max(600, Int64(clamping: seconds)))
-        guard note.hasReached(since + lifetime, now: now) else { return nil }
+        guard state.hasReached(since + lifetime, now: now) else { return nil }
         let removals = set.members.map { Step.remove($0.directory, .ifEmpty) }
         return job(.expire, [.pause(.seconds(60))] + removals)
     }
 
     private mutating func relocation() throws(Obstacle) -> Job? {
         if let member = set.members.first(where: map.isDrained) {
-            guard note.mayTry(.drain, now: now) else {
-                throw Obstacle(.refused, note.errors[.drain] ?? "the last move failed")
+            guard state.mayTry(.drain, now: now) else {
+                throw Obstacle(.refused, state.errors[.drain] ?? "the last move failed")
             }
             return try planner.waitingForRoom { [set] planner throws(Obstacle) in
                 try planner.drain(member, of: set)
             }
         }
         guard set.isWhole, set.members.count == set.wanted,
-            note.mayTry(.placement, now: now)
+            state.mayTry(.placement, now: now)
         else { return nil }
         guard set.isWellPlaced else { return try planner.correctPlacement(of: set) }
         // Full replicas are costly to move, so they change hosts only as a part of balancing.

@@ -118,7 +118,7 @@ final class Planner<Map: ClusterMap> {
     /// Returns `true` unless the catalog or a comparison proves the replica has no unique changes.
     func mayHaveUniqueFiles(_ replica: ObservedReplica, _ set: ReplicaSet) -> Bool {
         !ReplicaEvidence(set).provesStale(replica)
-            && scheduler.notes[set.id]?.uniqueFiles(in: replica.directory, of: set) != 0
+            && scheduler.states[set.id]?.uniqueFiles(in: replica.directory, of: set) != 0
     }
 
     /// Plans the next job toward one more member, which is usually a copy to a new server.
@@ -234,10 +234,10 @@ final class Planner<Map: ClusterMap> {
         -> Job?
     {
         var row = set.row
-        let note = scheduler.notes[set.id]
-        if note?.errors[.compare] == nil,
+        let state = scheduler.states[set.id]
+        if state?.errors[.compare] == nil,
             ReplicaEvidence(set).unproven.contains(where: {
-                note?.uniqueFiles(in: $0.directory, of: set) == nil
+                state?.uniqueFiles(in: $0.directory, of: set) == nil
             })
         {
             throw Obstacle(.busy, "a replica that is no member is being compared")
@@ -273,7 +273,7 @@ final class Planner<Map: ClusterMap> {
 
     /// Returns the responsive members that are not stranded, and did not fail in the last reconfiguration.
     func healthyMembers(_ set: ReplicaSet) -> [ObservedReplica] {
-        let failing = scheduler.notes[set.id]?.failing ?? []
+        let failing = scheduler.states[set.id]?.failing ?? []
         return set.responsive.filter { !failing.contains($0.directory) && !set.row.isStranded($0) }
     }
 
@@ -330,7 +330,7 @@ final class Planner<Map: ClusterMap> {
         // Another server copies from the best member, and so does not depend on a failing disk.
         let isSound =
             member.status?.damagedFiles == 0 && !member.info.isReadOnly
-            && scheduler.notes[set.id]?.failedTargets.last != member.server.key
+            && scheduler.states[set.id]?.failedTargets.last != member.server.key
         if let local, isSound { return local }
         if !set.shards.contains(where: map.isDrained), let job = try substitution(.drain, in: set) {
             return job

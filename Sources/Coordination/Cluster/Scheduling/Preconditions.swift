@@ -8,7 +8,7 @@ struct Preconditions<Map: ClusterMap> {
     let set: ReplicaSet
 
     private var map: Map { planner.map }
-    private var note: VolumeSchedulingState? { planner.scheduler.notes[self.set.id] }
+    private var state: VolumeSchedulingState? { planner.scheduler.states[self.set.id] }
     private var isWarmingUp: Bool { planner.conditions.isWarmingUp }
 
     /// Throws while the leader may not have heard of all replicas and shards.
@@ -28,7 +28,7 @@ struct Preconditions<Map: ClusterMap> {
             throw Obstacle(.refused, "its replicas differ: see weed volume merge \(set.id)")
         }
         if set.row.mode == .compatibility {
-            let error = note?.errors[.prepare]
+            let error = state?.errors[.prepare]
             throw Obstacle(
                 error == nil ? .busy : .refused, error ?? "its replicas are being compared")
         }
@@ -81,7 +81,7 @@ struct Preconditions<Map: ClusterMap> {
     /// Throws unless all members are active; the request waits only if they are about to be.
     func requireActive() throws(Obstacle) {
         guard !set.isActive else { return }
-        if let error = note?.errors[.reconfigure] {
+        if let error = state?.errors[.reconfigure] {
             throw Obstacle(.refused, error)
         }
         // A lone replica stays inactive until a repair, which a waiting request would hold up.

@@ -63,7 +63,7 @@ package struct Scheduler: Sendable {
     package private(set) var waiting: [Job] = []
     /// The recently ended jobs, oldest first.
     package private(set) var ended: [Job] = []
-    package internal(set) var notes = VolumeTable<VolumeSchedulingState>()
+    package internal(set) var states = VolumeTable<VolumeSchedulingState>()
 
     private(set) var claims = RoomClaims()
     var arrivals = ArrivalTable()
@@ -286,7 +286,7 @@ package struct Scheduler: Sendable {
     private mutating func collectDue(_ map: some ClusterMap, _ now: Duration) {
         for _ in 0..<Scheduler.pageLimit {
             guard let (at, id) = timers.popDue(now: now) else { break }
-            if notes[id]?.wakeAt == at { dirty.append(id) }
+            if states[id]?.wakeAt == at { dirty.append(id) }
         }
         if map.drains != knownDrains {
             knownDrains = map.drains
@@ -391,15 +391,16 @@ package struct Scheduler: Sendable {
         findings.remove(id)
         guard id <= map.acceptedVolumeID, let set = ReplicaSet(id, in: map) else {
             plannedWork[id] = nil
-            if notes[id]?.expiredEncodings.isEmpty != false || map.shards(of: id).isEmpty {
-                notes[id] = nil
+            if states[id]?.expiredEncodings.isEmpty != false || map.shards(of: id).isEmpty {
+                states[id] = nil
             }
             return []
         }
         var checker = Checker(
-            planner: planner(map, conditions), set: set, note: notes[id] ?? VolumeSchedulingState())
+            planner: planner(map, conditions), set: set,
+            state: states[id] ?? VolumeSchedulingState())
         let job = checker.nextJob()
-        var note = checker.note
+        var state = checker.state
         let interruptsJob = checker.interruptsJob
         let found = checker.findings
         let isWaiting = checker.isWaitingForOtherJobs
@@ -410,7 +411,7 @@ package struct Scheduler: Sendable {
         var started: [Job] = []
         if let job {
             if let obstacle = obstacle(to: job, map, conditions) {
-                if obstacle.kind != .busy { note.obstacle = obstacle.description }
+                if obstacle.kind != .busy { state.obstacle = obstacle.description }
                 if job.isUrgent {
                     urgentBacklog.append(id)
                 } else if job.followsRule {
@@ -422,8 +423,8 @@ package struct Scheduler: Sendable {
                 started = [start(job, map, conditions)]
             }
         }
-        if let at = note.wakeAt, at != notes[id]?.wakeAt { timers.add(id, at: at) }
-        notes[id] = note.isEmpty ? nil : note
+        if let at = state.wakeAt, at != states[id]?.wakeAt { timers.add(id, at: at) }
+        states[id] = state.isEmpty ? nil : state
         return started
     }
 
@@ -553,14 +554,14 @@ package struct Scheduler: Sendable {
         dirty.append(id)
         if job.load != .light { retryBacklog() }
         if !job.kind.isControl { slotVersion += 1 }
-        var note = notes[id] ?? VolumeSchedulingState()
-        note.errors[job.kind] = error?.description
+        var state = states[id] ?? VolumeSchedulingState()
+        state.errors[job.kind] = error?.description
         if error != nil || job.kind.policy.backsOffAfterSuccess {
-            note.backOffs[job.kind, default: BackOff()].add(job.kind, now: conditions.now)
+            state.backOffs[job.kind, default: BackOff()].add(job.kind, now: conditions.now)
         } else {
-            note.backOffs[job.kind] = nil
+            state.backOffs[job.kind] = nil
         }
-        notes[id] = note.isEmpty ? nil : note
+        states[id] = state.isEmpty ? nil : state
         guard !job.kind.isControl else { return }
         if job.kind == .balance, error == nil { balance.noteMoved(id, now: conditions.now) }
         _ = end(job, error, conditions)

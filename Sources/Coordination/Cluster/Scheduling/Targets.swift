@@ -87,7 +87,7 @@ struct Targets<Map: ClusterMap> {
             && room.shortage(of: bytes, needsSlot: false) != nil
         return (
             // A server that lost a disk looks empty, but may refuse every copy.
-            planner.scheduler.notes[set.id]?.failedTargets.firstIndex(of: server.key) ?? -1,
+            planner.scheduler.states[set.id]?.failedTargets.firstIndex(of: server.key) ?? -1,
             staying.count(onHostOf: server), lacksHeadroom ? 1 : 0,
             // A copy waits for a busy server rather than filling an idle one.
             fill > DiskFill.high ? 1 : 0,

@@ -18,8 +18,8 @@ struct UnwritableReplicas<Map: ClusterMap> {
     private var now: Duration { planner.conditions.now }
 
     /// Returns the members to leave out of the epoch that a failed change has asked for.
-    func exclusions(_ note: VolumeSchedulingState) -> [DirectoryID] {
-        guard let since = note.unwritableSince, now >= since + graceTime,
+    func exclusions(_ state: VolumeSchedulingState) -> [DirectoryID] {
+        guard let since = state.unwritableSince, now >= since + graceTime,
             set.row.mode == .epochs, set.members.contains(where: { $0.status?.phase == .suspended })
         else { return [] }
         let others = set.responsive.filter { !$0.isUnwritable }
@@ -33,7 +33,7 @@ struct UnwritableReplicas<Map: ClusterMap> {
     func mayRejoin(_ replica: ObservedReplica) -> Bool {
         // Such a second member would end the writes that a lone one takes.
         if set.row.mode == .single, replica.isUnwritable { return false }
-        if planner.scheduler.notes[set.id]?.sidelined.contains(replica.directory) == true {
+        if planner.scheduler.states[set.id]?.sidelined.contains(replica.directory) == true {
             return false
         }
         guard let member = set.members.first(where: { $0.base?.id == replica.base?.id }),
@@ -44,9 +44,9 @@ struct UnwritableReplicas<Map: ClusterMap> {
     }
 
     /// Returns a job that moves a member which has been unwritable for the repair delay.
-    func evacuation(_ note: inout VolumeSchedulingState) -> Job? {
-        guard let since = note.unwritableSince, let delay = planner.scheduler.settings.repairDelay,
-            note.hasReached(since + delay, now: now), note.mayTry(.placement, now: now),
+    func evacuation(_ state: inout VolumeSchedulingState) -> Job? {
+        guard let since = state.unwritableSince, let delay = planner.scheduler.settings.repairDelay,
+            state.hasReached(since + delay, now: now), state.mayTry(.placement, now: now),
             let member = set.members.first(where: isWorthMoving),
             !set.members.contains(where: planner.map.isDrained),
             (try? planner.preconditions(of: set).requireMovable()) != nil
@@ -55,7 +55,7 @@ struct UnwritableReplicas<Map: ClusterMap> {
         // Only a failing disk endangers the replica, and so may cost another disk its headroom.
         let planner = planner.keeping(canDelete(member) ? .everywhere : .nowhere)
         // A move within the server must delete the old files, and copies them unchecked.
-        if canDelete(member), member.info.readOnlyCanDelete, note.errors[.placement] == nil,
+        if canDelete(member), member.info.readOnlyCanDelete, state.errors[.placement] == nil,
             let job = planner.moveWithinServer(.placement, member, of: set)
         {
             return job

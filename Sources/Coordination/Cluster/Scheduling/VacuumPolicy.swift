@@ -66,7 +66,7 @@ extension Scheduler {
             planner: planner(map, conditions), usual: settings.garbageThreshold)
         let rows = map.catalog.rows(from: first, limit: Scheduler.pageLimit)
         let ids = rows.map(\.id).filter { id in
-            (notes[id]?.backOffs[.vacuum]?.retryAt ?? .zero) <= conditions.now && policy.isDue(id)
+            (states[id]?.backOffs[.vacuum]?.retryAt ?? .zero) <= conditions.now && policy.isDue(id)
         }
         return (ids, rows.count < Scheduler.pageLimit ? nil : rows.last.map { $0.id + 1 })
     }

@@ -33,7 +33,7 @@ struct ContentChoice {
         }
         var candidates = witnesses.filter { $0.replica.sourceRank.damagedFiles == best }
         let hasFailed = try job.environment.withState { scheduler, _, _ in
-            scheduler.notes[set.id]?.errors[.reconfigure] != nil
+            scheduler.states[set.id]?.errors[.reconfigure] != nil
         }
         // A read-only witness that stays is preferred, so that a write it refused is undone on the
         // others. If it leaves, the write must remain, because its coordinator is about to repeat it.

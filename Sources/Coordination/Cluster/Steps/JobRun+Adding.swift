@@ -58,7 +58,7 @@ extension JobRun {
         let set = try currentReplicas()
         let target = try server(key)
         let failing = try environment.withState { scheduler, _, _ in
-            scheduler.notes[id]?.failing ?? []
+            scheduler.states[id]?.failing ?? []
         }
         let sources = set.responsive.filter {
             !failing.contains($0.directory) && !set.row.isStranded($0)
@@ -95,7 +95,7 @@ extension JobRun {
                 report(isChecking ? bytes - size : bytes, of: size, on: key)
             }
         } catch {
-            updateNote { $0.addFailedTarget(key) }
+            updateState { $0.addFailedTarget(key) }
             throw error
         }
         try await awaitReport { set in
@@ -120,7 +120,7 @@ extension JobRun {
             try await direct(
                 member, .moveToDirectory(new), epoch: max(set.row.memberEpoch, status.epoch))
         } catch {
-            if error.kind != .stale { updateNote { $0.addFailedTarget(member.server.key) } }
+            if error.kind != .stale { updateState { $0.addFailedTarget(member.server.key) } }
             throw error
         }
         // If the server fails now, the job ends at once, so that the replica can rejoin.

@@ -13,7 +13,7 @@ extension JobRun {
             if reply.status.damagedFiles > 0 { stillDamaged += 1 }
             guard reply.files > 0 else { continue }
             // Reset the back-off, since healing made progress.
-            updateNote { $0.backOffs[.heal] = nil }
+            updateState { $0.backOffs[.heal] = nil }
             environment.log(
                 .info, "volume \(id): repaired \(reply.files) damaged files on \(member.server.url)"
             )

@@ -304,9 +304,9 @@ struct JobRun: Sendable {
             "volume \(id): reconciled \(reply.files) files on \(replica.server.url)\(saved)")
     }
 
-    func updateNote(_ body: (inout VolumeSchedulingState) -> Void) {
+    func updateState(_ body: (inout VolumeSchedulingState) -> Void) {
         try? environment.withState { scheduler, _, _ in
-            body(&scheduler.notes[id, default: VolumeSchedulingState()])
+            body(&scheduler.states[id, default: VolumeSchedulingState()])
         }
     }
 

@@ -15,7 +15,7 @@ struct LateReplica {
     /// Returns `nil` unless the replica is late, and every member has all changes since it left.
     init?(_ replica: ObservedReplica, in set: ReplicaSet, _ job: JobRun) {
         let failures = try? job.environment.withState { scheduler, _, _ in
-            scheduler.notes[set.id]?.backOffs[.compare]?.tries
+            scheduler.states[set.id]?.backOffs[.compare]?.tries
         }
         guard let resumption = set.row.resumption, set.canJudgeLateReplicas,
             set.isLate(replica.directory), ReplicaEvidence(set).hasKnownHistory(replica),

@@ -75,7 +75,9 @@ struct Reconfiguration: Sendable {
     }
 
     func run() async throws(StepError) {
-        if set.row.mode == .compatibility { job.updateNote { [set] in $0.lostEpochs.observe(set) } }
+        if set.row.mode == .compatibility {
+            job.updateState { [set] in $0.lostEpochs.observe(set) }
+        }
         switch procedure {
         case .editWithoutFence: try await enterCompatibility(applying: change)
         case .adopt: try await adopt()
@@ -216,9 +218,9 @@ struct Reconfiguration: Sendable {
                 } ?? true
         }
         let now = try job.currentReplicas()
-        let note = try job.environment.withState { scheduler, _, _ in scheduler.notes[id] }
+        let state = try job.environment.withState { scheduler, _, _ in scheduler.states[id] }
         guard areUnchanged, members.count == verified.count,
-            !change.retire.contains(where: { now.isUsedByOutsider($0, note) })
+            !change.retire.contains(where: { now.isUsedByOutsider($0, state) })
         else {
             throw StepError(.stale, "the replicas of volume \(id) changed after they were verified")
         }
@@ -303,7 +305,7 @@ struct Reconfiguration: Sendable {
             let reply = try await job.direct(
                 replica, .fence(resetsChanges: resets), epoch: epoch, timeout: timeout)
             let end = try job.environment.withState { _, _, conditions in conditions.now }
-            if resets { job.updateNote { $0.resets[reply.status.openID] = epoch } }
+            if resets { job.updateState { $0.resets[reply.status.openID] = epoch } }
             return Fenced(
                 replica: replica.replacing(status: reply.status), digest: reply.digest,
                 currentFor: reply.currentFor, delay: end - start)
@@ -390,7 +392,7 @@ struct Reconfiguration: Sendable {
     /// Returns the merged members, or `nil` if they need an operator.
     private func mergeByLostEpochs(_ fence: Fence) async throws(StepError) -> [Fenced]? {
         let lost = try job.environment.withState { [id] scheduler, _, _ in
-            scheduler.notes[id]?.lostEpochs
+            scheduler.states[id]?.lostEpochs
         }
         guard let outdated = lost?.outdated(among: fence.members.map(\.replica), wanted: set.wanted)
         else { return nil }
@@ -462,7 +464,7 @@ struct Reconfiguration: Sendable {
             let failing = set.members.map(\.directory).filter {
                 !change.drop.contains($0) && !staying.contains($0)
             }
-            job.updateNote { $0.failing = failing }
+            job.updateState { $0.failing = failing }
             for result in results { try result.get() }
             throw StepError(
                 .unreachable, "only \(staying.count) replicas of volume \(id) have answered")
@@ -620,9 +622,9 @@ struct Reconfiguration: Sendable {
             job.updateJob { $0.remark = remark }
             job.environment.log(.warning, "volume \(id): \(remark)")
         }
-        job.updateNote { note in
-            note.failing = []
-            if change.merges { note.comparisons = [:] }
+        job.updateState { state in
+            state.failing = []
+            if change.merges { state.comparisons = [:] }
         }
         let excluded = set.row.members.count {
             !directories.contains($0) && !change.drop.contains($0)

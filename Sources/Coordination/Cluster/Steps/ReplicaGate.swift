@@ -46,10 +46,10 @@ struct ReplicaGate {
             return nil
         }
         // After the fence, nothing shows any more that the replica has been alone.
-        let note = try job.environment.withState { [id] scheduler, _, _ in scheduler.notes[id] }
+        let state = try job.environment.withState { [id] scheduler, _, _ in scheduler.states[id] }
         var epoch = try await beginEpoch(
             for: directory,
-            unlisting: (note ?? VolumeSchedulingState()).isBackFromBeingAlone(replica))
+            unlisting: (state ?? VolumeSchedulingState()).isBackFromBeingAlone(replica))
         let reply = try await job.direct(replica, .fence(resetsChanges: false), epoch: epoch)
         replica = replica.replacing(status: reply.status)
         if set.row.formerMembers.contains(directory) { try await awaitVerdictOfMembers() }
@@ -195,7 +195,7 @@ struct ReplicaGate {
                 isThorough: isThorough)
             count = try await job.call(.countUniqueFiles(audit), on: replica.server).files
         }
-        job.updateNote {
+        job.updateState {
             $0.comparisons[replica.directory] = Comparison(uniqueFiles: count, of: replica, in: set)
         }
         return count

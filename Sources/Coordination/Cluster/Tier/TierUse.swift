@@ -22,7 +22,7 @@ package struct TierUse: Sendable {
         let isCertain =
             !conditions.isWarmingUp && !set.isProvisional && !ReplicaEvidence(set).isCatalogOutdated
         let obsolete =
-            isCertain ? set.obsoleteEncodings(volume.note).filter { !open.contains($0) } : []
+            isCertain ? set.obsoleteEncodings(volume.state).filter { !open.contains($0) } : []
         let retired = obsolete.filter { $0 != encodings.resumable?.id }
         self.retired = retired
         resumable = obsolete.first { $0 == encodings.resumable?.id }
