@@ -13,8 +13,8 @@ extension ReplicaHost {
 
     /// Returns whether a replica has every acknowledged change, so that it may say that a file is absent.
     package func isCurrent(_ volume: Volume) -> Bool {
-        guard readRule(of: volume) == .local, !volume.isIncomplete,
-            let replica = replica(volume) ?? volume.successor.flatMap(replica)
+        guard let replica = readingReplica(volume), readRule(replica).rule == .local,
+            !volume.isIncomplete
         else { return false }
         let isUncompared = replica.state.withLock { $0.isUnmanaged ? nil : $0.isUncompared }
         return isUncompared.map(!) ?? Replica.isAlone(volume)

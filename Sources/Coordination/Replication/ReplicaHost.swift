@@ -354,17 +354,22 @@ package final class ReplicaHost: Sendable {
 
     /// Returns where to serve a client's read.
     package func readRule(of volume: Volume) -> ReadRule {
-        guard let replica = replica(volume) ?? volume.successor.flatMap(replica) else {
+        guard let replica = readingReplica(volume) else {
             return .unconfirmed
         }
         return readRule(replica).rule
+    }
+
+    /// Returns the replica that answers reads, which is the successor's once the volume was replaced.
+    func readingReplica(_ volume: Volume) -> Replica? {
+        replica(volume) ?? volume.successor.flatMap(replica)
     }
 
     /// Calls `completion`, on any thread, with the rule once it is no longer ``ReadRule/pending``.
     package func awaitReadRule(
         of volume: Volume, _ completion: @escaping @Sendable (ReadRule) -> Void
     ) {
-        guard let replica = replica(volume) ?? volume.successor.flatMap(replica) else {
+        guard let replica = readingReplica(volume) else {
             return completion(.unconfirmed)
         }
         let (rule, generation) = readRule(replica)
@@ -396,7 +401,7 @@ package final class ReplicaHost: Sendable {
     }
 
     /// Returns where to serve a read, and the state's generation, whose change ends a pending rule.
-    private func readRule(_ replica: Replica) -> (rule: ReadRule, generation: UInt64) {
+    func readRule(_ replica: Replica) -> (rule: ReadRule, generation: UInt64) {
         let hasLeft = hasLeftCluster.load(ordering: .sequentiallyConsistent)
         let (known, generation) = replica.state.withLock {
             (ReplicaHost.ruleFromLeader($0, hasLeft: hasLeft), $0.generation)
