@@ -2,18 +2,19 @@ import Allocation
 import Cluster
 import Model
 
-/// Decides whether new files and buckets go on with one replica fewer, because a server is out.
+/// Decides whether a layout takes new files with one replica fewer, because a server is out.
 ///
-/// A server is out if it is away, or takes no replicas, as when its disk is full or read-only. A lack
-/// of slots does not count, since that is the operator's own limit.
+/// A server is *out* if it is away, or if it takes no replicas, as when its disk is full or
+/// read-only. A server without free slots is not out, because the operator has set that limit.
 ///
-/// The volumes keep their setting, so they get that replica when the server returns. The last of
-/// a machine's ``DiskServers`` goes on alone, but only after an operator's command.
+/// The volumes keep their replication setting, so they get the missing replica when the server
+/// returns. If only one of a machine's ``DiskServers`` is left, it takes files alone, but only after
+/// the operator has run `weed volume degrade`.
 struct ReducedPlacement {
     let topology: Topology
     let layout: LayoutKey
 
-    /// The setting by which new volumes are placed, or `nil` unless such a server rules out the full one.
+    /// The reduced setting by which new volumes are placed, or `nil` if the layout's own applies.
     var placement: ReplicaPlacement? {
         let full = layout.replication
         if full.copies > 1, isDegraded, topology.whyImpossible(full) == nil { return .single }
@@ -24,16 +25,19 @@ struct ReducedPlacement {
         let open = topology.servers.values.filter {
             $0.hasSlotSoon(layout.diskType) && unlinked[$0.key] == nil
         }
-        guard full.fit(open.compactMap(\.facts?.location)) < full.copies,
-            !unlinked.isEmpty || shortage.serverCause != nil || hasClosedServer(beside: reduced),
-            topology.whyImpossible(full) == nil
-        else { return nil }
+        let fitsFully = full.fit(open.compactMap(\.facts?.location)) >= full.copies
+        if fitsFully { return nil }
+        let isServerOut =
+            !unlinked.isEmpty || shortage.serverCause != nil || hasClosedServer(beside: reduced)
+        // A setting that the cluster could not meet even with all its servers is not reduced.
+        guard isServerOut, topology.whyImpossible(full) == nil else { return nil }
         return reduced
     }
 
     /// Returns whether a server takes no replicas while the others have plenty of room.
     ///
-    /// A cluster that fills up evenly thus keeps all its replicas to the end.
+    /// The others must have room, so that a cluster whose disks all fill up together is never
+    /// reduced.
     private func hasClosedServer(beside reduced: ReplicaPlacement) -> Bool {
         let servers = topology.servers.values.filter { $0.maxVolumes[layout.diskType] != nil }
         guard servers.contains(where: { $0.isClosed(layout.diskType) }) else { return false }
@@ -41,21 +45,24 @@ struct ReducedPlacement {
         return reduced.fit(roomy.compactMap(\.facts?.location)) == reduced.copies
     }
 
+    /// Whether the operator has let the last working disk take files alone.
     private var isDegraded: Bool {
         guard topology.servers.values.contains(where: { $0.ownDiskFailure != nil }) else {
             return false
         }
         let disks = DiskServers(topology)
-        // A reduction for two replicas can only have begun with that command, which spares reading all rows.
+        // With two replicas, only `weed volume degrade` begins a reduction. If one has begun, we need
+        // not read every row of the catalog to learn whether that command has run.
         let hasBegun = layout.replication.copies == 2 && topology.reducedLayouts[layout] != nil
         return hasBegun ? disks.hasOneLeft : disks.isDegraded
     }
 }
 
 extension Topology {
-    /// How long a layout goes on while the server that has returned catches up.
+    /// How long a layout stays reduced while the server that has returned catches up.
     ///
-    /// Otherwise every reboot would add a volume to every bucket.
+    /// Until it has caught up, no volume has all its replicas. Without this time, the leader would
+    /// therefore create a volume for every bucket after every reboot.
     private static let catchUpSeconds: UInt64 = 30
 
     /// Returns the setting by which a layout's new volumes are placed.
@@ -64,9 +71,10 @@ extension Topology {
         return ReducedPlacement(topology: self, layout: layout).placement ?? layout.replication
     }
 
-    /// Has a layout go on with one replica fewer; returns `false` if it may not.
+    /// Lets a layout take files with one replica fewer, and returns `false` if that is not allowed.
     ///
-    /// Several assigns can have waited for the same growth, and each of them has to try again.
+    /// The result is also `true` if the layout is reduced already. Several assigns may have waited
+    /// for the same growth, and each of them must try again.
     mutating func beginReduction(of layout: LayoutKey) -> Bool {
         guard ReducedPlacement(topology: self, layout: layout).placement != nil else {
             return false
@@ -75,7 +83,7 @@ extension Topology {
         return true
     }
 
-    /// Has the layouts that can get all their replicas again insist on them.
+    /// Ends the reduction of each layout that can get all its replicas again.
     mutating func endReductions() {
         for (layout, time) in reducedLayouts {
             if ReducedPlacement(topology: self, layout: layout).placement != nil {
@@ -87,7 +95,9 @@ extension Topology {
         }
     }
 
-    /// Returns whether a layout that last lacked a server at the Unix second `time` has no whole volume yet.
+    /// Returns whether a layout stays reduced because none of its volumes has all replicas yet.
+    ///
+    /// `time` is the Unix second at which the layout last lacked a server.
     private mutating func awaitsCatchUp(of layout: LayoutKey, since time: UInt64) -> Bool {
         let copies = layout.replication.copies
         guard (time...time + Self.catchUpSeconds).contains(now), connectedServers.count == copies,

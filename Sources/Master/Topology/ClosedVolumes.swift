@@ -1,16 +1,19 @@
 import Cluster
 import Model
 
-/// The volumes of a layout that could take files, although their ``Intake`` has closed them.
+/// The healthy volumes of a layout that get no new files, because their ``Intake`` has closed them.
 ///
-/// If no volume can be created, some are *reopened*, so that uploads go on.
+/// If the leader cannot create a volume, it *reopens* some of these, so that uploads go on.
 struct ClosedVolumes {
-    /// Why a volume is closed, and the order in which volumes of that kind are reopened.
+    /// The place of a closed volume in the order of reopening; the lowest is reopened first.
     struct Rank: Comparable {
         let closure: Intake.Closure
         private let order: UInt64
 
-        /// An aged volume that got the latest file comes first, so that all others keep aging.
+        /// Ranks a volume by its reason first, and then the smallest first.
+        ///
+        /// Among aged volumes, the one with the latest write comes first instead. New files delay
+        /// its expiry or its rule's next step the least, and the other volumes keep aging.
         init(_ closure: Intake.Closure, size: UInt64, lastWrite: Int64) {
             self.closure = closure
             order = closure == .aged ? .max - UInt64(clamping: lastWrite) : size
@@ -24,34 +27,41 @@ struct ClosedVolumes {
     private var ranks = VolumeTable<Rank>()
     private(set) var reopened: Set<VolumeID> = []
 
-    /// Whether a volume is reopened for lack of a slot or a server, and not of space.
+    /// Whether a reopened volume has room on its disks.
+    ///
+    /// The layout then lacks a slot or a server for a new volume, and not disk space.
     var hasReopenedWithRoom: Bool { reopened.contains { ranks[$0]?.closure != .lowOnSpace } }
 
-    /// Records whether a volume is closed; `nil` if it is open, or cannot take files at all.
+    /// Records a volume's rank, which is `nil` if it is open, or cannot take files at all.
     mutating func set(_ id: VolumeID, to rank: Rank?) {
         guard rank != nil || !ranks.isEmpty else { return }
         ranks[id] = rank
         if rank == nil { reopened.remove(id) }
     }
 
-    /// Reopens up to `count` of the volumes that `fit`, but only one that is aged, and returns them.
-    mutating func reopen(count: Int, where fit: (VolumeID) -> Bool) -> [VolumeID] {
-        let ranked = ranks.keys.filter(fit).compactMap { id in ranks[id].map { (rank: $0, id: id) }
+    /// Reopens up to `count` of the volumes for which `fits` is true, and returns them.
+    ///
+    /// Only volumes with the least compelling reason are reopened. If that reason is their age, one
+    /// is enough, so that the others keep aging.
+    mutating func reopen(count: Int, where fits: (VolumeID) -> Bool) -> [VolumeID] {
+        var candidates: [(rank: Rank, id: VolumeID)] = []
+        for id in ranks.keys where fits(id) {
+            if let rank = ranks[id] { candidates.append((rank, id)) }
         }
-        guard let best = ranked.min(by: { $0.rank < $1.rank }) else { return [] }
-        let alike =
-            best.rank.closure == .aged
-            ? [best] : ranked.filter { $0.rank.closure == best.rank.closure }
-        let ids = alike.sorted { $0.rank < $1.rank }.prefix(count).map(\.id)
+        candidates.sort { $0.rank < $1.rank }
+        guard let reason = candidates.first?.rank.closure else { return [] }
+        let limit = reason == .aged ? min(count, 1) : count
+        let ids = candidates.prefix(limit).filter { $0.rank.closure == reason }.map(\.id)
         reopened.formUnion(ids)
         return ids
     }
 
     /// Closes the reopened volumes again, and returns them.
     ///
-    /// Without a `successor`, an aged one stays open. The others make way for smaller ones.
-    mutating func endReopening(hasSuccessor successor: Bool) -> [VolumeID] {
-        let ids = reopened.filter { successor || ranks[$0]?.closure != .aged }
+    /// An aged volume stays open until the layout has another volume with room (`hasSuccessor`). The
+    /// others are always closed, so that the next assign can reopen those that are the smallest then.
+    mutating func endReopening(hasSuccessor: Bool) -> [VolumeID] {
+        let ids = reopened.filter { hasSuccessor || ranks[$0]?.closure != .aged }
         reopened.subtract(ids)
         return ids.sorted()
     }

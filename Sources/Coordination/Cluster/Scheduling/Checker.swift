@@ -54,6 +54,30 @@ struct Checker<Map: ClusterMap> {
     var lostDisks: LostDisks { LostDisks(self.set, map, planner.conditions) }
     private var erasure: ErasureChecker<Map> { ErasureChecker(planner: planner, set: self.set) }
 
+    /// Returns the volume's most urgent job, or `nil` if it needs none or must wait.
+    ///
+    /// The first of these that applies wins. Control jobs may run beside another job:
+    ///
+    /// 1. Remove a names volume whose creation was abandoned.
+    /// 2. Record in the catalog what the heartbeats have shown, because all later plans rest on it.
+    /// 3. Reconfigure the members, so that the volume takes writes.
+    /// 4. Tell inactive replicas why they are inactive.
+    ///
+    /// The rest wait until the running job has ended. A rebuild or a repair may interrupt that job:
+    ///
+    /// 5. Convert SeaweedFS's shards, or remove what is left of a deleted volume. Such volumes get
+    ///    no other job.
+    /// 6. Continue an unfinished change of the volume's encodings.
+    /// 7. Restore missing members.
+    /// 8. Rebuild missing shards.
+    /// 9. Maintain the replicas: compute fingerprints, heal damage, delete leftovers, compare
+    ///    unlisted replicas, and delete the volume if it has stayed empty.
+    /// 10. Maintain the shards.
+    /// 11. Move members off disks that take no writes.
+    /// 12. Finish a move to another disk type, unless a member is being drained.
+    /// 13. Move members for a drain, for their placement, or to separate hosts.
+    /// 14. Protect a bucket's names.
+    /// 15. Take the next step of the volume's rule.
     mutating func nextJob() -> Job? {
         expireStateEntries()
         // The catalog is older than the replicas, as after a restore of the masters. Correcting it

@@ -2,9 +2,12 @@ import Allocation
 import Model
 import ReplicaControl
 
-/// The cached result of comparing a replica with the members, valid until any of them is reopened.
+/// The cached result of comparing a replica with the members of its volume.
+///
+/// The leader deletes a replica only if it has nothing that the members lack. A comparison reads
+/// whole indexes, so its result is kept until the replica or a member is reopened.
 struct Comparison: Sendable {
-    /// Identifies one opening of a replica, and so changes when a disk is swapped or restored.
+    /// Identifies one opening of a replica. A disk that is swapped or restored is opened anew.
     private struct Incarnation: Equatable {
         let directory: DirectoryID
         let server: ServerKey
@@ -17,11 +20,13 @@ struct Comparison: Sendable {
         }
     }
 
-    /// The number of files and deletes that no member has.
+    /// The number of files and deletes that the replica has, and no member has.
     let uniqueFiles: UInt64
+    /// The members and the replica at the time of the comparison.
     private let incarnations: [Incarnation]
+    /// The size of the replica at that time.
     private let size: UInt64
-    /// Whether a ``LateReplica`` could be judged, and was not merely compared.
+    /// Whether the members were known to be complete then, which judging a ``LateReplica`` needs.
     private let wasJudged: Bool
 
     init(uniqueFiles: UInt64, of replica: ObservedReplica, in set: ReplicaSet) {
@@ -32,13 +37,12 @@ struct Comparison: Sendable {
     }
 
     /// Returns whether the result is still valid.
-    ///
-    /// A result of "no unique files" also requires that the replica's size is unchanged. A replica
-    /// can gain files without being reopened, if its server does not support directives or a tool
-    /// writes to it.
     func holds(for replica: ObservedReplica, in set: ReplicaSet) -> Bool {
+        // A late replica that could only be compared is examined again once it can be judged.
         if set.isLate(replica.directory), set.canJudgeLateReplicas, !wasJudged { return false }
-        return incarnations == (set.members + [replica]).map(Incarnation.init)
-            && (uniqueFiles > 0 || replica.info.size == size)
+        guard incarnations == (set.members + [replica]).map(Incarnation.init) else { return false }
+        // A replica can gain files without being reopened, if it is on SeaweedFS or a tool writes
+        // to it. The result "no unique files" therefore holds only while its size is the same.
+        return uniqueFiles > 0 || replica.info.size == size
     }
 }
