@@ -14,8 +14,8 @@ package final class ReplicaHost: Sendable {
         case unknown
         /// There is no catalog.
         ///
-        /// This is the case without masters, with masters that run SeaweedFS or release 0.1, and
-        /// while the operator postpones the catalog to allow a downgrade.
+        /// This is the case without masters, with masters that run SeaweedFS, and with masters of
+        /// release 0.7 that `-holdUpgrade` has kept without one.
         case withoutCatalog
         case catalog(authority: UInt64)
     }

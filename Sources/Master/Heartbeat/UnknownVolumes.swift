@@ -130,7 +130,7 @@ extension MasterCore {
         try requireLeadership()
         let state = consensus.state
         // A `marked` cluster id makes a cluster enforce its access policy by default. Always store
-        // the predecessor's id in marked form: an unmarked id from an earlier release would turn
+        // the predecessor's id in marked form: an unmarked id would turn
         // that default off for this cluster.
         guard let lost = ClusterID(heartbeat.topologyID)?.marked.description else { return false }
         if let known = state.predecessor { return known == lost || known == heartbeat.topologyID }

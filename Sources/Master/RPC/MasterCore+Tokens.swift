@@ -4,8 +4,7 @@ import WireMessages
 /// Adds write tokens to gRPC responses.
 ///
 /// The master that the client is connected to signs the tokens. The leader signs none for a
-/// forwarded call, because a follower of an earlier release would relay them to unauthorized
-/// clients.
+/// forwarded call, because only the follower can tell whether its client is authorized.
 extension MasterCore {
     /// Returns the assign response with a write token, if the caller is authorized.
     func addingToken(

@@ -13,8 +13,6 @@ package struct Topology {
     /// The largest volume id that Raft has committed; volumes with larger ids are not writable.
     package private(set) var acceptedVolumeID: VolumeID
     /// The catalog as committed through Raft.
-    ///
-    /// Until an upgrade enables the catalog in Raft, its rows exist only in this leader's memory.
     package internal(set) var catalog = Catalog() { didSet { collections.forgetRules() } }
     package internal(set) var legacyMembership = LegacyMembership()
     /// The marks of the servers and directories that are being drained.

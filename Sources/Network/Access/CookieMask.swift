@@ -1,7 +1,7 @@
 /// Hides the cookies of file ids from untrusted callers: `3,01637037d6` becomes `3,01xxxxxxxx`.
 ///
 /// Unless reads require tokens, a file id is enough to read the file. Ids reach status pages inside
-/// log lines and reports from other servers, which may run earlier releases. They cannot all be
+/// log lines and reports from other servers, which may run SeaweedFS. They cannot all be
 /// masked where they originate, so the finished response is masked.
 package enum CookieMask {
     private static let cookieDigits = 8

@@ -90,7 +90,7 @@ enum MemberMessage {
 
     /// Returns the request that lengthens a member's prefix of an upload, or drops it if `end` adds nothing.
     ///
-    /// It has an epoch but no version, so that an earlier release refuses it.
+    /// It has an epoch but no version, so that no member takes it for a change.
     static func request(
         extending prefix: BodyPrefix, to end: UInt64, of spool: Spool, _ file: FileID,
         to address: String, token: String?, pool: WorkerPool, on loop: Loop

@@ -88,7 +88,7 @@ import Testing
             try world.expect(try world.configureAsTool(id, 10) == nil, "a refusal of two racks")
             let plain = world.register.catalog[id]?.encodings.plainReplication
             try world.expect(plain?.stored == 1, "the setting for a decode")
-            // A server of release 0.3 takes the setting without asking the leader.
+            // Each server takes the setting without asking the leader.
             for server in world.servers(with: id) { server.configure(id, .single) }
             try world.run(for: 5 * second)
             try world.expect(world.register.catalog[id]?.replication.stored == 2, "the old setting")

@@ -10,7 +10,7 @@ package struct FileStatus: Sendable {
     /// Unix seconds; 0 if the file has no modification time.
     package var modified: UInt64 = 0
     package var ttl = TimeToLive.none
-    /// A hash of the file's metadata; `nil` from SeaweedFS and from release 0.2 or earlier.
+    /// A hash of the file's metadata; `nil` from SeaweedFS.
     package var metadataDigest: UInt64?
 
     package init(_ file: FoundFile) { self.file = file }

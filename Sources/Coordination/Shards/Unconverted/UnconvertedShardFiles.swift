@@ -276,7 +276,7 @@ final class UnconvertedShardFiles: Sendable {
 
     // MARK: Freezing and removing
 
-    /// Durably stops deletes, and hides the shards from SeaweedFS and from earlier releases.
+    /// Durably stops deletes, and hides the shards from SeaweedFS.
     func freeze(as encoding: EncodingID) throws(StepError) {
         let nonce = environment.random()
         try files.withLock { files throws(StepError) in

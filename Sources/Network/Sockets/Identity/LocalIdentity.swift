@@ -51,8 +51,8 @@ public struct LocalIdentity: Sendable {
 
     /// Judges the value of a request's ``IdentityHeader/expected``.
     ///
-    /// `host` is the `Host` header of an HTTP request. If it differs from the dialed address, an
-    /// older server has relayed a header that was meant for itself, and the result is `nil`.
+    /// `host` is the `Host` header of an HTTP request. If it differs from the dialed address, a
+    /// server that does not know the header has relayed one that was meant for itself, and the result is `nil`.
     package func verdict(on value: String, host: String? = nil) -> Verdict? {
         let parts = value.split(separator: " ", maxSplits: 1)
         guard let dialed = parts.first, host.map({ $0 == dialed }) != false else { return nil }

@@ -6,7 +6,7 @@ package struct PeerRead: Sendable, Hashable {
         /// Asks which of the key ranges have a different digest, or damaged files, on the peer.
         ///
         /// At most ``PeerRead/rangeLimit`` ranges are allowed. Without any, the reply only has the end
-        /// of the data file, from release 0.6 on.
+        /// of the data file.
         case differences([RangeDigest])
         /// Lists the first ``PeerRead/keyLimit`` files and tombstones of a range, in key order.
         case keys(ClosedRange<NeedleKey>)

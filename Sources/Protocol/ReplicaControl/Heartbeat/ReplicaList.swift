@@ -38,7 +38,7 @@ package struct ListedReplica: Sendable, Equatable {
                 UInt64(status.damagedFiles), UInt64(status.hints),
                 status.configured.map { UInt64($0.stored) + 1 } ?? 0)
             hash.add(status.standby, status.scrubbedAt, status.isScrubOverdue ? 1 : 0)
-            // A full replica keeps the hash that a master of release 0.2 computes.
+            // Masters and servers of release 0.7 compute this hash too, so its inputs must not change.
             if let base = status.base { hash.add(base.id, base.baseSize, status.localSize) }
             if let fault = status.objectFault {
                 hash.add(UInt64(fault.code) &+ fault.description.stableHash)

@@ -72,8 +72,8 @@ package struct ReplicaStatus: Sendable, Hashable {
     package var objectFault: TierFault?
 
     // The remaining fields describe the replica's persistent state, its `.replica` file. They are
-    // left out of the heartbeat's checksum (`ReplicaList.digest`), because a master of release 0.2
-    // does not read them and would compute a different checksum.
+    // left out of the heartbeat's checksum (`ReplicaList.digest`), which must stay the one that
+    // release 0.7 computes.
 
     /// Whether the replica has ever been allowed to accept client writes.
     package var wasActive = false
@@ -91,7 +91,7 @@ package struct ReplicaStatus: Sendable, Hashable {
     package var storedEpoch: UInt64 = 0
     /// The hashed id of the directory that the replica's files were moved from; 0 if not moved.
     package var movedFrom: UInt64 = 0
-    /// This is no part of the checksum either, because a master of release 0.4 does not read it.
+    /// The history is no part of the checksum either.
     package var history = ReplicaHistory()
 
     package init(openID: OpenID) { self.openID = openID }
