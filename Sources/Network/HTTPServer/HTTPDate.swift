@@ -4,8 +4,8 @@ import Model
 public enum HTTPDate {
     /// The length of a formatted date in bytes.
     static let length = 29
-    private static let days: StaticString = "ThuFriSatSunMonTueWed"
-    private static let months: StaticString = "JanFebMarAprMayJunJulAugSepOctNovDec"
+    private static var days: StaticString { "ThuFriSatSunMonTueWed" }
+    private static var months: StaticString { "JanFebMarAprMayJunJulAugSepOctNovDec" }
 
     /// Formats a Unix time, clamped to the years 0 to 9999.
     public static func format(unixSeconds: Int64) -> String {
@@ -14,23 +14,25 @@ public enum HTTPDate {
     }
 
     /// Formats a Unix time without allocating, because every read needs it.
+    @inline(__always)
     static func bytes(unixSeconds: Int64) -> [29 of UInt8] {
         let seconds = min(max(unixSeconds, Timestamp.range.lowerBound), Timestamp.range.upperBound)
-        let (day, rest) = floorDivide(seconds, 86_400)
-        let date = CivilDate(daysSince1970: Int(day))
+        // Counting from the year 0, which began on a Saturday, allows the faster unsigned divisions.
+        let (day, rest) = UInt64(seconds - Timestamp.range.lowerBound).quotientAndRemainder(
+            dividingBy: 86_400)
+        let date = CivilDate(daysSince1970: Int(day) + Int(Timestamp.range.lowerBound / 86_400))
         var text = [29 of UInt8](repeating: blank)
         @inline(__always) func put(_ names: StaticString, _ index: Int, at start: Int) {
             // In bounds: `index` numbers one of the three-letter names.
-            for offset in 0..<3 {
-                text[start + offset] = unsafe names.utf8Start[index * 3 + offset]
-            }
+            let name = unsafe names.utf8Start + index * 3
+            for offset in 0..<3 { text[start + offset] = unsafe name[offset] }
         }
         @inline(__always) func put(_ twoDigits: Int, at start: Int) {
             let value = UInt8(truncatingIfNeeded: twoDigits)
             text[start] = 0x30 + value / 10
             text[start + 1] = 0x30 + value % 10
         }
-        put(days, Int(floorDivide(day, 7).rest), at: 0)
+        put(days, Int((day + 2) % 7), at: 0)
         text[3] = UInt8(ascii: ",")
         put(date.day, at: 5)
         put(months, date.month - 1, at: 8)

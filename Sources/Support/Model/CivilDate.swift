@@ -22,15 +22,16 @@ package struct CivilDate: Sendable, Equatable {
     package init(daysSince1970: Int) {
         let days = daysSince1970 + 719_468
         let era = (days >= 0 ? days : days - 146_096) / 146_097
-        let dayOfEra = days - era * 146_097
+        // Every read formats a date, and small unsigned numbers are divided fastest.
+        let dayOfEra = UInt32(truncatingIfNeeded: days - era * 146_097)
         let leapDays = dayOfEra / 1460 - dayOfEra / 36_524 + dayOfEra / 146_096
         let yearOfEra = (dayOfEra - leapDays) / 365
         let dayOfYear = dayOfEra - (365 * yearOfEra + yearOfEra / 4 - yearOfEra / 100)
         let monthsSinceMarch = (5 * dayOfYear + 2) / 153
         let month = monthsSinceMarch < 10 ? monthsSinceMarch + 3 : monthsSinceMarch - 9
         self.init(
-            year: yearOfEra + era * 400 + (month <= 2 ? 1 : 0), month: month,
-            day: dayOfYear - (153 * monthsSinceMarch + 2) / 5 + 1)
+            year: Int(yearOfEra) + era * 400 + (month <= 2 ? 1 : 0), month: Int(month),
+            day: Int(dayOfYear - (153 * monthsSinceMarch + 2) / 5 + 1))
     }
 
     /// Whether the calendar has this day, unlike 30 February.

@@ -4,9 +4,10 @@ import Glibc
 ///
 /// In a *layout* such as `YYYY-MM-DDThh:mm:ss.fff`, each of the letters `YMDhmsf` stands for a digit of
 /// the year, month, day, hour, minute, second or its fraction. Other characters stand for themselves.
+@usableFromInline
 package struct Timestamp: Sendable, Equatable {
     /// The Unix seconds of the years 0 to 9999, to which a text in UTC is clamped.
-    package static let range: ClosedRange<Int64> = -62_167_219_200...253_402_300_799
+    @inlinable package static var range: ClosedRange<Int64> { -62_167_219_200...253_402_300_799 }
 
     /// The seconds since 1970.
     package let seconds: Int64
@@ -24,7 +25,7 @@ package struct Timestamp: Sendable, Equatable {
     /// The day as `2026-01-31`.
     package var utcDay: String { utcText("YYYY-MM-DD") }
     /// The time as `20260131T140500Z`.
-    package var basicText: String { utcText(Self.basicLayout) }
+    package var basicText: String { utcText("YYYYMMDDThhmmssZ") }
 
     package func utcText(_ layout: String) -> String {
         let clamped = min(max(seconds, Self.range.lowerBound), Self.range.upperBound)
@@ -53,8 +54,6 @@ package struct Timestamp: Sendable, Equatable {
 
     // MARK: Reading
 
-    private static let basicLayout = "YYYYMMDDThhmmssZ"
-
     /// Reads a time in UTC; a field beyond its range counts into the next larger one.
     package init?(utc text: String, layout: String) {
         guard let fields = Fields(text, layout: layout) else { return nil }
@@ -63,8 +62,20 @@ package struct Timestamp: Sendable, Equatable {
 
     /// Reads a time such as `20260131T140500Z`, of which only the month must be in its range.
     package init?(basic text: String) {
-        guard let fields = Fields(text, layout: Self.basicLayout), (1...12).contains(fields.month)
+        // Every signed request has such a time, and a layout would take twice as long.
+        let bytes = text.utf8.span
+        guard bytes.count == 16, bytes[8] == UInt8(ascii: "T"), bytes[15] == UInt8(ascii: "Z")
         else { return nil }
+        var number = 0
+        for index in 0..<15 where index != 8 {
+            guard (0x30...0x39).contains(bytes[index]) else { return nil }
+            number = number * 10 + Int(bytes[index] - 0x30)
+        }
+        let (day, clock) = number.quotientAndRemainder(dividingBy: 1_000_000)
+        let fields = Fields(
+            year: day / 10_000, month: day / 100 % 100, day: day % 100, hour: clock / 10_000,
+            minute: clock / 100 % 100, second: clock % 100)
+        guard (1...12).contains(fields.month) else { return nil }
         self.init(seconds: fields.seconds)
     }
 
@@ -104,7 +115,13 @@ package struct Timestamp: Sendable, Equatable {
 
 /// What a calendar and a clock show.
 private struct Fields {
-    var year = 0, month = 0, day = 0, hour = 0, minute = 0, second = 0, nanosecond = 0
+    var year = 0
+    var month = 0
+    var day = 0
+    var hour = 0
+    var minute = 0
+    var second = 0
+    var nanosecond = 0
 
     /// Whether each field is in its range; a minute may have a leap second.
     var exists: Bool {
@@ -176,7 +193,7 @@ extension Fields {
             minute: clock / 60 % 60, second: clock % 60, nanosecond: nanosecond)
     }
 
-    /// Reads a text without allocating, as each signed request needs; a fraction has nine digits.
+    /// Reads a text that fits the layout, in which a fraction must have nine digits.
     init?(_ text: String, layout: String) {
         self.init()
         let bytes = text.utf8.span
