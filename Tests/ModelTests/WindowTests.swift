@@ -58,15 +58,30 @@ import Testing
         #expect(delivered.sorted() == [0, 1, 2])
     }
 
-    @Test func theFirstErrorCancelsTheOtherItemsAndAwaitsThem() async {
-        let ended = Atomic(0)
-        await #expect(throws: Broken(item: 1)) {
-            try await Window.run(0..<50, width: 3) { (number: Int) throws(Broken) -> Void in
-                while number != 1, !Task.isCancelled { await Task.yield() }
-                ended.add(1, ordering: .relaxed)
-                throw Broken(item: number)
+    @Test func anErrorStartsNoOtherItem() async {
+        var delivered: [Int] = []
+        await #expect(throws: Broken(item: 2)) {
+            try await Window.run(0..<50, width: 1) { (number: Int) throws(Broken) -> Int in
+                guard number < 2 else { throw Broken(item: number) }
+                return number
+            } deliver: {
+                delivered.append($0)
             }
         }
-        #expect(ended.load(ordering: .relaxed) == 3)
+        #expect(delivered == [0, 1])
+    }
+
+    @Test func anErrorLetsTheItemsUnderWayFinish() async {
+        var delivered: [Bool] = []
+        await #expect(throws: Broken(item: 0)) {
+            try await Window.run(0..<3, width: 3) { (number: Int) throws(Broken) -> Bool in
+                guard number > 0 else { throw Broken(item: number) }
+                for _ in 0..<1000 { await Task.yield() }
+                return Task.isCancelled
+            } deliver: {
+                delivered.append($0)
+            }
+        }
+        #expect(delivered == [false, false])
     }
 }

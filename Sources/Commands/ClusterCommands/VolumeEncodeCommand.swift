@@ -201,7 +201,7 @@ extension VolumeAdmin {
         /// Prints what the encodes give up before the first one begins.
         private func warn(about ids: [VolumeID], _ cluster: AdminSession) async {
             var warned: [String: [VolumeID]] = [:]
-            await OrderedWork.run(ids, parallel: AdminSession.parallelJobs) {
+            await Window.inOrder(ids, width: AdminSession.parallelJobs) {
                 id -> (VolumeID, JobPlan?) in
                 // A refusal is reported when the job itself is asked for.
                 let plan = try? await cluster.plan(request, id)

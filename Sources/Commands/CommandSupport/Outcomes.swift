@@ -82,7 +82,7 @@ extension Outcomes {
         each ids: [VolumeID], on node: PeerAddress? = nil,
         _ body: @escaping @Sendable (VolumeID) async throws -> String
     ) async {
-        await OrderedWork.run(ids, parallel: AdminSession.parallelJobs) {
+        await Window.inOrder(ids, width: AdminSession.parallelJobs) {
             id -> (VolumeID, Result<String, CommandFailure>) in
             do {
                 let text = try await body(id)

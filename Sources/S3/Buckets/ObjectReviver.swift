@@ -102,24 +102,11 @@ package struct ObjectReviver: Sendable {
         _ steps: [Step], report: (Step, Outcome) -> Void,
         _ revive: @escaping @Sendable (Step) async throws -> Outcome
     ) async throws {
-        try await withThrowingTaskGroup(of: (Step, Outcome).self) { group in
-            var waiting = steps[...]
-            var running = 0
-            var failure: (any Error)?
-            while true {
-                while running < Self.window, failure == nil, let step = waiting.popFirst() {
-                    running += 1
-                    group.addTask { (step, try await revive(step)) }
-                }
-                do {
-                    guard let (step, outcome) = try await group.next() else { break }
-                    report(step, outcome)
-                } catch {
-                    failure = failure ?? error
-                }
-                running -= 1
-            }
-            if let failure { throw failure }
+        try await Window.run(steps, width: Self.window) { step in
+            let outcome = try await revive(step)
+            return (step, outcome)
+        } deliver: { step, outcome in
+            report(step, outcome)
         }
     }
 

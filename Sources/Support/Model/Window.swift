@@ -5,8 +5,8 @@
 package enum Window {
     /// Delivers each result as soon as it is there, so that a slow item delays no other.
     ///
-    /// Once `mayStart` returns false, the items that are under way finish, and no other starts.
-    /// The first error cancels the other items, and is thrown when they have ended.
+    /// After an error, or once `mayStart` returns false, no other item starts. Those that are under way
+    /// finish and are delivered, and then the first error is thrown.
     package nonisolated(nonsending) static func run<Item: Sendable, Value: Sendable, Failure>(
         _ items: some Sequence<Item>, width: Int, while mayStart: () -> Bool = { true },
         work: @escaping @Sendable (Item) async throws(Failure) -> Value,
@@ -53,10 +53,11 @@ package enum Window {
         width: Int, work: @escaping @Sendable (Item) async throws(Failure) -> Value,
         deliver: (Value) -> Void, next: () -> Item?
     ) async throws(Failure) {
-        let failure = await withTaskGroup(of: Result<Value, Failure>.self) { group -> Failure? in
+        var failure: Failure?
+        await withTaskGroup(of: Result<Value, Failure>.self) { group in
             var running = 0
             while true {
-                while running < max(width, 1), let item = next() {
+                while running < max(width, 1), failure == nil, let item = next() {
                     running += 1
                     group.addTask {
                         do throws(Failure) {
@@ -67,13 +68,11 @@ package enum Window {
                         }
                     }
                 }
-                guard let result = await group.next() else { return nil }
+                guard let result = await group.next() else { return }
                 running -= 1
                 switch result {
                 case .success(let value): deliver(value)
-                case .failure(let error):
-                    group.cancelAll()
-                    return error
+                case .failure(let error): failure = failure ?? error
                 }
             }
         }

@@ -164,24 +164,18 @@ struct Undelete: Sendable {
     /// deleted.
     private func undelete(chunks: [FileID], isDryRun: Bool) async throws(Failure) -> [FileID] {
         var deleted = [FileID]()
-        var failure = Failure?.none
-        await Window.run(chunks, width: Undelete.width, while: { failure == nil }) {
-            chunk -> Result<FileID?, Failure> in
+        try await Window.run(chunks, width: Undelete.width) {
+            (chunk: FileID) throws(Failure) -> FileID? in
             let part = Undelete(
                 service: service, id: chunk, isDryRun: isDryRun, restoresChunks: false)
             do throws(Failure) {
-                return .success(try await part.run().status == .exists ? nil : chunk)
+                return try await part.run().status == .exists ? nil : chunk
             } catch {
-                return .failure(
-                    Failure(status: error.status, text: "chunk \(chunk) of \(id): \(error.text)"))
+                throw Failure(status: error.status, text: "chunk \(chunk) of \(id): \(error.text)")
             }
-        } deliver: { result in
-            switch result {
-            case .success(let chunk): if let chunk { deleted.append(chunk) }
-            case .failure(let error): failure = failure ?? error
-            }
+        } deliver: { chunk in
+            if let chunk { deleted.append(chunk) }
         }
-        if let failure { throw failure }
         return deleted
     }
 

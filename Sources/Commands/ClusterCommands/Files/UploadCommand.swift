@@ -266,7 +266,7 @@ struct UploadCommand: Previewable {
                 let assignment = try await uploader.cluster.assign(
                     uploader.uploadOptions, count: batch.count)
                 let numbered = batch.enumerated().lazy.prefix { _ in !mustStop }
-                await OrderedWork.run(numbered, parallel: transfer.parallel) {
+                await Window.inOrder(numbered, width: transfer.parallel) {
                     [name] number, path in
                     await uploader.store(argument: path, as: name, at: assignment.at(number))
                 } deliver: {
@@ -286,7 +286,7 @@ struct UploadCommand: Previewable {
     private func uploadTree(_ tree: FileTree, _ uploader: Uploader) async -> Int {
         var failed = 0
         let entries = tree.lazy.prefix { _ in !mustStop }
-        await OrderedWork.run(entries, parallel: transfer.parallel) { entry in
+        await Window.inOrder(entries, width: transfer.parallel) { entry in
             switch entry {
             case .unreadable(let path, let why):
                 return UploadResult(fileName: path, error: why, path: tree.relative(path))
