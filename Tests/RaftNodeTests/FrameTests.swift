@@ -141,10 +141,4 @@ import Testing
         #expect(queue.removeAll() == Array(next..<10_000))
         #expect(queue.isEmpty && queue.popFirst() == nil)
     }
-
-    @Test func daysAreNamed() {
-        #expect(Day.text(0) == "1970-01-01")
-        #expect(Day.text(951_782_400) == "2000-02-29")
-        #expect(Day.text(1_767_398_400) == "2026-01-03")
-    }
 }

@@ -69,7 +69,7 @@ extension Driver {
         {
             return Advertise(
                 address: HostPort(host: commanded.host, port: port).description,
-                source: .readdressed(date: Day.text(recorded.date)))
+                source: .readdressed(date: Timestamp(seconds: recorded.date).utcDay))
         }
         if !configuration.advertiseIsExplicit,
             let new = recorded?.replacementHost(listeningOn: host)
@@ -79,7 +79,8 @@ extension Driver {
         }
         return Advertise.resolve(
             ip: configuration.advertiseIsExplicit ? given : nil, port: port,
-            recorded: recorded.map { ($0.address, Day.text($0.date)) }, guess: given ?? usable,
+            recorded: recorded.map { ($0.address, Timestamp(seconds: $0.date).utcDay) },
+            guess: given ?? usable,
             defaultPort: port)
     }
 
@@ -211,14 +212,4 @@ extension LogImage {
 
     /// Whether the log holds commands of the state machine.
     var hasCommands: Bool { entries.contains { $0.type == EntryType.command.rawValue } }
-}
-
-/// Formats calendar dates.
-enum Day {
-    /// Formats Unix seconds as `2026-01-03`.
-    static func text(_ seconds: UInt64) -> String {
-        let date = CivilDate(daysSince1970: Int(seconds / 86400))
-        func two(_ value: Int) -> String { value < 10 ? "0\(value)" : "\(value)" }
-        return "\(date.year)-\(two(date.month))-\(two(date.day))"
-    }
 }

@@ -87,7 +87,7 @@ extension MasterPb_CatalogEntry {
         self.init()
         volumeID = entry.volume
         collection = entry.collection
-        ttl = UInt32(entry.ttl.count) << 8 | UInt32(entry.ttl.unit.rawValue)
+        ttl = entry.ttl.number
         condition = UInt32(entry.condition.rawValue)
         members = entry.members.map(\.bits)
         base = entry.base?.message ?? 0
@@ -96,8 +96,7 @@ extension MasterPb_CatalogEntry {
     var decoded: CatalogEntry {
         var entry = CatalogEntry(
             volume: volumeID, collection: collection,
-            ttl: TimeToLive(
-                stored: UInt8(truncatingIfNeeded: ttl >> 8), UInt8(truncatingIfNeeded: ttl)),
+            ttl: TimeToLive(number: ttl),
             condition: .init(message: condition) ?? .unfinished,
             members: members.map(DirectoryID.init(bits:)))
         entry.base = BaseKind(message: base)
