@@ -114,7 +114,7 @@ struct S3Error: Error, Equatable {
         case .failed: "the storage has failed to serve the request"
         case .full: "the disks have no room for this change"
         case .standby: "this site takes no changes, because it is a mirror's standby or is fenced"
-        case .oldServer: "the cluster's upgrade is unfinished, or held back by -holdUpgrade"
+        case .oldServer: "the cluster's upgrade is unfinished"
         case .overQuota, .noBucket, .bucketNotEmpty, .nameTaken, .tooManyBuckets, .noObject,
             .tooSlow, .tooLarge, .noUpload, .invalidPart, .smallPart:
             nil

@@ -27,8 +27,6 @@ package struct DirectoryRecord: Sendable, Equatable {
     }
 
     /// The name of the file that lists a directory's missing volumes.
-    ///
-    /// Earlier releases look for the name in heartbeats; see ``LegacyError``.
     package static let missingListName = "missing-volumes"
     /// The maximum size of the stored form: 64 bytes for each volume that a cluster may have.
     package static let textLimit = 128 << 20

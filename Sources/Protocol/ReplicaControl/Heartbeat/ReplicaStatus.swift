@@ -78,7 +78,7 @@ package struct ReplicaStatus: Sendable, Hashable {
     /// Whether the replica has ever been allowed to accept client writes.
     package var wasActive = false
     /// Whether the replica has shared an epoch with others, and has acknowledged no change in an
-    /// epoch after ``storedEpoch``; releases up to 0.4 do not sync every epoch, and never set this.
+    /// epoch after ``storedEpoch``.
     package var hasUsedEpochs = false
     /// The other members of the stored epoch; an activation in compatibility mode leaves none.
     package var peers = PeerSummary()
