@@ -28,7 +28,9 @@ package struct VolumeLog {
         fileprivate var record: ScannedRecord?
     }
 
-    /// Identifies the data file. Each compaction changes the number, which makes earlier offsets
+    /// Identifies the data file.
+    ///
+    /// Each compaction changes the number, which makes earlier offsets
     /// invalid. Numbers can be compared only while the volume stays open.
     package let file: UInt64
     /// The append time of the newest record.

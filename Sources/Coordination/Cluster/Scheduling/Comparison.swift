@@ -7,7 +7,9 @@ import ReplicaControl
 /// The leader deletes a replica only if it has nothing that the members lack. A comparison reads
 /// whole indexes, so its result is kept until the replica or a member is reopened.
 struct Comparison: Sendable {
-    /// Identifies one opening of a replica. A disk that is swapped or restored is opened anew.
+    /// Identifies one opening of a replica.
+    ///
+    /// A disk that is swapped or restored is opened anew.
     private struct Incarnation: Equatable {
         let directory: DirectoryID
         let server: ServerKey

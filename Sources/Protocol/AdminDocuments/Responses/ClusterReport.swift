@@ -143,7 +143,9 @@ package struct ClusterReport: Sendable, Codable {
     package var absentServers: [AbsentEntry]?
     package var volumesUnavailable, volumesDiverged, volumesInCompatibilityMode: Int?
     package var volumesEncoded, volumesTiered, volumesLackingShards: Int?
-    /// Whether the catalog is enabled. Commands of 0.7 take a leader without this field for SeaweedFS.
+    /// Whether the catalog is enabled.
+    ///
+    /// Commands of 0.7 take a leader without this field for SeaweedFS.
     package var catalog: Bool?
     package var mirror: MirrorSummary?
     package var lastBackup: BackupEntry?
