@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs the command lines and probes of the examples in deploy: deploy.py [container|package|systemd|compose|kubernetes|ipv6]
+"""Runs the command lines and probes of the examples in deploy: deploy.py [container|package|systemd|compose|kubernetes|ipv6|source]
 
 Each host is a network namespace with a hosts file and a data directory of its own. No container engine or
 service manager takes part. Needs root; WEED_BINARY names the binary. With IMAGE_ROOT, as containers.py sets it,
@@ -8,6 +8,7 @@ containers run in that root file system, read-only and as the image's user.
 
 import contextlib
 import ctypes
+import fnmatch
 import ipaddress
 import json
 import os
@@ -15,6 +16,7 @@ import random
 import re
 import select
 import shlex
+import shutil
 import signal
 import socket
 import subprocess
@@ -377,6 +379,27 @@ def exercise(lab, name):
         assert server.process.wait(60) == 0, server.log.read_text()
 
 
+def source() -> None:
+    """Loads the package from the files that .dockerignore lets into the build of Containerfile.source."""
+    rules = [line for line in (ROOT / ".dockerignore").read_text().splitlines() if line and not line.startswith("#")]
+
+    def is_copied(path: Path) -> bool:
+        # The last rule that matches the file or one of its directories decides.
+        names = [str(part) for part in (path, *path.parents[:-1])]
+        matching = [rule for rule in rules if any(name.count("/") == rule.count("/") and fnmatch.fnmatchcase(name, rule.lstrip("!")) for name in names)]
+        return not matching or matching[-1].startswith("!")
+
+    tracked = subprocess.run(["git", "ls-files", "-z"], cwd=ROOT, capture_output=True, text=True, check=True).stdout.split("\0")[:-1]
+    with tempfile.TemporaryDirectory() as context:
+        for path in filter(is_copied, map(Path, tracked)):
+            (context / path).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(ROOT / path, context / path, follow_symlinks=False)
+        for needed in re.findall(r"\b(?:tools|deploy)/[\w/]+", (ROOT / "deploy/Containerfile.source").read_text().split("\nFROM ", 1)[1]):
+            assert Path(context, needed).exists(), f"the image lacks {needed}"
+        subprocess.run(["swift", "package", "describe"], cwd=context, stdout=subprocess.DEVNULL, check=True)
+    print("deploy: source ok")
+
+
 def isolate():
     """Moves this process into a network without any other host; False if it may not."""
     if ctypes.CDLL(None).unshare(CLONE_NEWNET | CLONE_NEWNS) != 0:
@@ -389,9 +412,11 @@ def main():
     examples = {"container": container, "package": package, "systemd": systemd, "compose": compose, "kubernetes": kubernetes, "ipv6": kubernetes}
     if len(sys.argv) == 1:
         # They mostly wait, so they run side by side.
-        runs = [subprocess.Popen([sys.executable, __file__, name]) for name in examples]
+        runs = [subprocess.Popen([sys.executable, __file__, name]) for name in [*examples, "source"]]
         sys.exit(any([run.wait() for run in runs]))
     name = sys.argv[1]
+    if name == "source":
+        return source()
     if not isolate():
         return skip(f"deploy {name}", "network namespaces need root")
     # Compose has to work on whatever subnet the engine gives it.
