@@ -143,6 +143,16 @@ extension DiskFile {
         #expect(try before - image.available < 900_000)
     }
 
+    /// btrfs has no checksums for a file with the attribute `C`. Its profile `dup` is a RAID 1 on one disk.
+    @Test(arguments: ["single", "dup"])
+    func `data files keep their checksums if btrfs has a second copy`(profile: String) throws {
+        let image = try Image("btrfs -d \(profile)")
+        _ = try PosixDisk().createDataFile(image.top + "/data")
+        try PosixDisk().createMappedFile(image.top + "/mapped")
+        let script = "cd \"$0\" && test \"$(lsattr data mapped | grep -c C)\" = $1"
+        try Script.run("/bin/sh", ["-c", script, image.top, profile == "dup" ? "1" : "2"])
+    }
+
     @Test func `btrfs frees a deleted file on request`() throws {
         let image = try Image("btrfs")
         try image.open(.create).reserve(at: 0, length: 16 << 20)

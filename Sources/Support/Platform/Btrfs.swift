@@ -19,16 +19,26 @@ package enum Btrfs {
 }
 
 extension Disk {
-    /// Creates a file for synced appends, which btrfs overwrites in place, as after `chattr +C`.
+    /// Creates a file for synced appends, which btrfs overwrites in place unless it could repair it.
     ///
-    /// Each synced append rewrites the last block, and btrfs would otherwise keep the old one while
-    /// any block of its extent is in use.
+    /// Each synced append rewrites the last block, and copy-on-write keeps the old one while any
+    /// block of its extent is in use. But only with copy-on-write does btrfs have checksums, without
+    /// which a RAID cannot tell its good copy from a damaged one.
     package func createDataFile(_ path: String, _ mode: OpenMode = .createOrTruncate)
         throws(DiskError) -> any DiskFile
     {
         let file = try open(path, mode)
-        if let descriptor = file.systemDescriptor { weed_disable_copy_on_write(descriptor) }
+        if let descriptor = file.systemDescriptor, weed_btrfs_has_one_copy(descriptor) != 0 {
+            weed_disable_copy_on_write(descriptor)
+        }
         return file
+    }
+
+    /// Creates an empty file that btrfs always overwrites in place, so that a write to its mapped
+    /// pages needs no free space.
+    package func createMappedFile(_ path: String) throws(DiskError) {
+        let file = try open(path, .createOrTruncate)
+        if let descriptor = file.systemDescriptor { weed_disable_copy_on_write(descriptor) }
     }
 }
 

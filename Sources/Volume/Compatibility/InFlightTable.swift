@@ -52,7 +52,7 @@ import Platform
         let disk = PosixDisk()
         let new = path + ".tmp"
         do {
-            _ = try disk.createDataFile(new)
+            try disk.createMappedFile(new)
             let table = try InFlightTable(path: new)
             try disk.rename(new, to: path)
             return table

@@ -107,6 +107,9 @@ int weed_has_extent_hint(int fd);
 /// Sets the extent size hint of a file on XFS, which must have no blocks yet; 0, or -1 and errno.
 int weed_set_extent_hint(int fd, uint32_t bytes);
 
+/// Whether a file is on a btrfs that has neither a second copy nor parity for any of its data.
+int weed_btrfs_has_one_copy(int fd);
+
 /// Sets FS_NOCOW_FL on a file if it is empty and on btrfs; a failure is ignored.
 void weed_disable_copy_on_write(int fd);
 
