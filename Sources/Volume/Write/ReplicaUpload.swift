@@ -109,9 +109,11 @@ package struct ReplicaUpload: Sendable {
         to address: String, _ envelope: ReplicaRequest.Envelope, pool: WorkerPool, on loop: Loop
     ) -> ClientRequest {
         // Without `type=replicate`, the receiver would parse a raw file of type
-        // `multipart/form-data` as a form.
+        // `multipart/form-data` as a form. SeaweedFS always takes a URL-encoded body for
+        // parameters, and would store an empty file.
         let looksLikeForm =
-            MultipartParser.isForm(mime.utf8.span) && envelope.query != "type=replicate"
+            (MultipartParser.isForm(mime.utf8.span) && envelope.query != "type=replicate")
+            || mime.lowercased().hasPrefix("application/x-www-form-urlencoded")
         let (head, tail) =
             isRaw && !looksLikeForm ? raw(to: address, envelope) : form(to: address, envelope)
         var request = body.request(to: address, head, tail: tail, pool: pool, on: loop)

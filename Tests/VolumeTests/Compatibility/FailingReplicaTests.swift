@@ -39,6 +39,22 @@ struct FailingReplicaTests {
         }
     }
 
+    @Test(
+        "a file that SeaweedFS would take for parameters is sent inside a form",
+        arguments: [("text/plain", "PUT"), ("application/X-WWW-form-urlencoded; a=b", "POST")])
+    func urlEncoded(type: String, method: String) async throws {
+        try await FakeReplica.run({ _, exchange in exchange.respond(500, body: .empty) }) {
+            address, replica in
+            try await CopiesFixture.run(1) { cluster in
+                try await cluster.makeVolume(3, on: [0])
+                cluster.master.set(3, [cluster[0].service.url, address])
+                _ = try await cluster[0].send(
+                    "PUT", "/3,01637037d6", [("Content-Type", type)], body: [7])
+                #expect(replica.requests.first?.hasPrefix(method + " /3,01637037d6?") == true)
+            }
+        }
+    }
+
     @Test("a replica that is slow is waited for, and one that breaks off is not")
     func slowAndBroken() async throws {
         let slow: @Sendable (HTTPRequest, Exchange) -> Void = { _, exchange in
