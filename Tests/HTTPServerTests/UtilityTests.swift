@@ -39,6 +39,19 @@ import Testing
     ])
     func refusesOtherDates(_ text: String) { #expect(HTTPDate.parse(text) == nil) }
 
+    @Test func otherZonesAndShortDaysAreReadLeniently() {
+        for text in [
+            "Sat, 3 May 2014 16:53:20 GMT", "Sat, 03 May 2014 16:53:20 UTC",
+            "Sun, 04 May 2014 02:23:20 +0930", "Sat, 3 May 2014 16:23:20 -0030",
+            "Sat May  3 16:53:20 2014",
+        ] {
+            #expect(HTTPDate.parseLeniently(text) == 1_399_136_000, "\(text)")
+        }
+        for zone in ["CET", "+01", "+0160", "00100"] {
+            #expect(HTTPDate.parseLeniently("Sat, 3 May 2014 16:53:20 " + zone) == nil)
+        }
+    }
+
     @Test("An answer is dated by the clock that files are dated with")
     func clock() {
         func now() -> timespec {

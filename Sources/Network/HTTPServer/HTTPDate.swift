@@ -53,6 +53,25 @@ public enum HTTPDate {
         return parse(bytes.span)
     }
 
+    /// Like `parse`, but also takes what mail headers allow, and some clients send: a
+    /// day of one digit, and `UTC` or an offset such as `+0100` in place of `GMT`.
+    package static func parseLeniently(_ text: String) -> Int64? {
+        var words = text.split(separator: " ")
+        guard words.count == 6, let offset = offset(ofZone: words[5]) else { return parse(text) }
+        if words[1].count == 1 { words[1] = "0" + words[1] }
+        words[5] = "GMT"
+        return parse(words.joined(separator: " ")).map { $0 - offset }
+    }
+
+    /// Returns the seconds by which a zone is ahead of UTC.
+    private static func offset(ofZone zone: Substring) -> Int64? {
+        if ["GMT", "UTC", "UT"].contains(zone) { return 0 }
+        guard zone.count == 5, zone.first == "+" || zone.first == "-", let number = Int64(zone),
+            abs(number) % 100 < 60
+        else { return nil }
+        return (number / 100 * 60 + number % 100) * 60
+    }
+
     /// Returns the Unix time of a date in one of the following forms, or `nil` if it is invalid.
     ///
     /// `Tue, 13 May 2014 16:53:20 GMT`, `Tuesday, 13-May-14 16:53:20 GMT` or

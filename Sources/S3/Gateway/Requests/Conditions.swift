@@ -66,7 +66,7 @@ struct Conditions: Sendable {
     private static func second(_ name: String, in fields: (String) -> String?) throws -> Int64? {
         guard let text = fields(name) else { return nil }
         // SDKs send an HTTP date, but other clients send the time as a listing shows it.
-        guard let second = HTTPDate.parse(text) ?? Timestamp(iso8601: text)?.seconds else {
+        guard let second = HTTPDate.parseLeniently(text) ?? Timestamp(iso8601: text)?.seconds else {
             throw S3Error(
                 .invalidArgument, "\(name) must be a date such as Fri, 02 Jan 2026 15:04:05 GMT")
         }
