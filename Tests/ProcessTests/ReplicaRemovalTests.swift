@@ -97,7 +97,8 @@ extension BlackBox {
                 #expect(pointers.contains(where: refused.errors.contains), "\(refused)")
             }
             #expect((0..<2).allSatisfy(setup.has))
-            #expect(try setup.cluster.run(lower + " -yes").code == 0)
+            let forced = try setup.cluster.run(lower + " -yes")
+            #expect(forced.code == 0, "\(forced)")
             #expect((0..<2).count(where: setup.has) == 1)
         }
 
