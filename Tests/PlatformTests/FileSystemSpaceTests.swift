@@ -143,7 +143,7 @@ extension DiskFile {
         #expect(try before - image.available < 900_000)
     }
 
-    /// btrfs has no checksums for a file with the attribute `C`. Its profile `dup` is a RAID 1 on one disk.
+    // btrfs has no checksums for a file with the attribute `C`. Its profile `dup` is a RAID 1 on one disk.
     @Test(arguments: ["single", "dup"])
     func `data files keep their checksums if btrfs has a second copy`(profile: String) throws {
         let image = try Image("btrfs -d \(profile)")
