@@ -111,7 +111,12 @@ extension Encoding {
                 ("/cluster/report", #""copies":[{"copies":3,"volumes":1,"ratio":"4+2"}]"#),
                 ("/ui/volume?id=3", "is healthy, with 4+2 shards"),
             ] {
-                let body = try await http(masters.ports[0], "GET", path).body
+                // The leader tries to spread the shards, which the fake servers refuse. It then
+                // fences the members for a moment, and the page rightly says so.
+                var body = ""
+                for _ in 0..<100 where !body.contains(text) {
+                    body = try await http(masters.ports[0], "GET", path).body
+                }
                 #expect(body.contains(text))
             }
         }
