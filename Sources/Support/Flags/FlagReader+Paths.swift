@@ -1,30 +1,68 @@
+import Model
+
+/// What a command does with a path, which decides how strictly its text is judged.
+public enum PathUse: Sendable {
+    /// The path is read, or names a single file.
+    case other
+    /// The path is a directory for a command's output, so it is no address and no new pattern.
+    case output
+    /// The path is a directory for a server's data or a backup.
+    ///
+    /// A pattern is refused even if a directory has its name, unless that already holds data.
+    case store
+}
+
 // Flags that name files and directories.
 extension FlagReader {
     /// Reads an optional path flag, or a comma-separated list of paths if `isList` is true.
     ///
     /// A leading `~` or `~user` is expanded, because shells do not expand it after `-dir=`.
     public func path(
-        _ name: String, or alias: String? = nil, isList: Bool = false, _ help: String
+        _ name: String, or alias: String? = nil, isList: Bool = false, for use: PathUse = .other,
+        _ help: String
     ) -> String? {
-        readPath(add(name, alias, String.self, "", help), isList: isList)
+        readPath(add(name, alias, String.self, "", help), isList: isList, for: use)
     }
 
     /// Reads a path flag that has a default.
-    public func path(_ name: String, default value: String, _ help: String) -> String {
-        readPath(add(name, nil, String.self, value, help), isList: false) ?? value
+    public func path(
+        _ name: String, default value: String, for use: PathUse = .other, _ help: String
+    ) -> String {
+        readPath(add(name, nil, String.self, value, help), isList: false, for: use) ?? value
     }
 
     /// Reads a required path flag.
     public func requiredPath(_ name: String, _ help: String) -> String {
         let entry = add(name, nil, String.self, "", help, isRequired: true)
-        if let path = readPath(entry, isList: false) { return path }
+        if let path = readPath(entry, isList: false, for: .other) { return path }
         missing.append(entry.value)
         return ""
     }
 
-    private func readPath(_ entry: HelpEntry, isList: Bool) -> String? {
+    private func readPath(_ entry: HelpEntry, isList: Bool, for use: PathUse) -> String? {
         if isList { lists(entry.names[0]) }
-        return read(entry) { resolve($0, isList: isList) }
+        return read(entry) { found in
+            let text = resolve(found, isList: isList)
+            if let text, use != .other { checkDirectories(text, found, isList: isList, for: use) }
+            return text
+        }
+    }
+
+    /// Refuses an address or a pattern, whose directory would be created on some other disk.
+    private func checkDirectories(_ text: String, _ found: Found, isList: Bool, for use: PathUse) {
+        let paths = isList ? text.split(separator: ",").map { String($0.trimmed) } : [text]
+        let setting = "\(found.origin)-\(found.name)=\(text.shellWord)"
+        if let flaw = paths.lazy.compactMap(DirectoryText.flaw(asAddress:)).first {
+            return reject("\(setting) \(flaw)", found)
+        }
+        guard let flaw = DirectoryText.flaw(asPattern: text, flag: found.name, isList: isList),
+            use == .store || !sources.exists(text)
+        else { return }
+        // An upgrade must not stop a server that keeps its data in such a directory.
+        let kept = paths.filter { $0.contains(where: "{}*?[$ \t\n;:,".contains) }
+            .first(where: sources.holdsStore)
+        guard let kept else { return reject("\(setting) \(flaw)", found) }
+        warnOfLiteral(kept, found)
     }
 
     /// Returns a path without quotes or comments and with `~` expanded, or `nil` if it is invalid.

@@ -32,7 +32,9 @@ struct DownloadCommand: Previewable {
         transfer = TransferFlags(
             flags, listHelp: "Download the tree of this list from weed upload.")
         let dir = flags.local {
-            $0.path("dir", default: ".", "Destination directory; created if it is missing.")
+            $0.path(
+                "dir", default: ".", for: .output,
+                "Destination directory; created if it is missing.")
         }
         self.dir = dir.isEmpty ? "." : dir
         target = flags.commandLineOnly {

@@ -36,7 +36,7 @@ struct ScaffoldCommand: Previewable {
             security.toml, or s3.json with a fresh key. The other values name SeaweedFS files that weed does not use.
             """)
         directory = flags.path(
-            "output", "Directory to write the file to. Default: standard output.")
+            "output", for: .output, "Directory to write the file to. Default: standard output.")
     }
 
     var changesData: Bool { directory != nil }

@@ -30,7 +30,7 @@ struct CertsCommand: Previewable {
     init(_ flags: FlagReader) {
         (directory, installDirectory, isInPlace, days, mode) = flags.local { flags in
             (
-                flags.path("dir", default: "certs", "Directory to write to."),
+                flags.path("dir", default: "certs", for: .output, "Directory to write to."),
                 flags.value(
                     "installDir", default: "/etc/seaweedfs",
                     "Directory that the files are copied to; security.toml names them there."),

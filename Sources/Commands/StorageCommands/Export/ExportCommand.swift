@@ -72,7 +72,7 @@ struct ExportCommand: Previewable {
         }
         output = flags.local {
             $0.path(
-                "o", default: "",
+                "o", default: "", for: .output,
                 """
                 NAME.tar, - for a tar archive on standard output, or DIRECTORY/. Without it the \
                 files are listed; json lists them as JSON Lines.
