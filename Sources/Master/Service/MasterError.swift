@@ -26,9 +26,6 @@ public enum MasterError: Error, Sendable, Equatable, CustomStringConvertible {
 enum MasterDirectory {
     /// Creates the directory and any missing parents.
     static func make(_ path: String) throws(MasterError) {
-        if let refusal = MountTable.refusal(toCreate: path) {
-            throw .stop(code: 78, message: refusal)
-        }
         do throws(DiskError) {
             try PosixDisk().makeDirectories(path)
         } catch {

@@ -16,8 +16,8 @@ final class ReadOnlyOverlay: Sendable {
         var configuration = original
         var directories = Set<Int>()
         var temporary = [String]()
-        for (number, directory) in original.directories.enumerated() where original.obstacle == nil
-        {
+        for (number, directory) in original.directories.enumerated()
+        where original.obstacle == nil && directory.absence == nil {
             let indexes = directory.indexPath ?? directory.path
             if original.disk.isReadOnly(at: directory.path) { directories.insert(number) }
             guard original.disk.isReadOnly(at: indexes) else { continue }

@@ -68,32 +68,14 @@ final class Inventory: Sendable {
         state.withLock { $0.records[number]?.volumes.contains { $0.replicas == 1 } == true }
     }
 
-    /// Returns an error message if `path` is, or is inside, a missing directory whose disk may be away.
-    ///
-    /// Call this before ``begin(_:ids:)``.
-    func refusal(toCreate path: String) -> String? {
-        absence(above: path) ?? MountTable.refusal(toCreate: path)
-    }
-
-    /// Returns an error message if `path` is, or is inside, a missing directory that was in use.
-    fileprivate func absence(above path: String) -> String? {
-        let wanted = (absolutePath(path) + "/").utf8
+    /// The volumes that each remembered directory last held; read it before ``begin(_:ids:now:)``.
+    fileprivate var lastVolumes: [String: [VolumeID]] {
+        var found: [String: [VolumeID]] = [:]
         for (directory, own) in zip(configuration.directories, state.withLock { $0.records }) {
             let recalled = configuration.recalledDirectories.filter { $0.path == directory.path }
-            guard wanted.starts(with: (absolutePath(directory.path) + "/").utf8),
-                !configuration.disk.exists(directory.path),
-                let record = own ?? recalled.max(by: { $0.time < $1.time })
-            else { continue }
-            guard !record.volumes.isEmpty else {
-                return "\(directory.path) is missing, although this server has used it; mount its "
-                    + "disk, or create it empty to start without any shards that it held"
-            }
-            return
-                "\(directory.path) is missing, and held volumes "
-                + "\(record.volumes.map(\.id).listed()); mount its disk, or create it empty to start "
-                + "without them"
+            found[directory.path] = (own ?? recalled.max { $0.time < $1.time })?.volumes.map(\.id)
         }
-        return nil
+        return found
     }
 
     /// Loads the known missing volumes at startup, and detects newly missing ones.
@@ -321,19 +303,9 @@ final class Inventory: Sendable {
 }
 
 extension VolumeStore {
-    /// Returns an error message if creating `path` would recreate a missing data directory.
-    ///
-    /// A directory counts if it was in use or lies below a bare mount point.
-    package static func refusal(toCreate path: String, _ configuration: StoreConfiguration)
-        -> String?
-    {
-        Inventory(configuration, logger: .silent).refusal(toCreate: path)
-    }
-
-    /// Returns whether a directory is missing, although the other ones remember it.
-    package static func hasUsed(missing path: String, _ configuration: StoreConfiguration) -> Bool {
-        !configuration.disk.exists(path)
-            && Inventory(configuration, logger: .silent).absence(above: path) != nil
+    /// Returns the volumes that each directory last held, if the others or the masters remember it.
+    package static func lastVolumes(_ configuration: StoreConfiguration) -> [String: [VolumeID]] {
+        Inventory(configuration, logger: .silent).lastVolumes
     }
 
     /// The volumes that disappeared with a directory and are not known to be recovered.

@@ -26,6 +26,8 @@ public struct StoreConfiguration: Sendable {
         /// Whether the free-space floor is raised by the space needed to compact the largest
         /// volume.
         package var keepsRoomToVacuum = false
+        /// Why the directory must be neither created nor used, as when its disk is not mounted.
+        package var absence: String?
 
         /// Creates the settings of a directory.
         public init(

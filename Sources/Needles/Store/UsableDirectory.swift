@@ -8,15 +8,13 @@ struct UsableDirectory {
     let id: String
     let files: [String]
 
-    /// Opens a directory, and creates a missing one unless `inventory` says that it was in use.
+    /// Opens a directory, and creates a missing one unless it is marked as absent.
     init(
         _ directory: StoreConfiguration.Directory, _ disk: any Disk, inventory: Inventory?
     ) throws(NeedleError) {
         path = directory.path
+        if let absence = directory.absence { throw .invalid(absence) }
         let paths = [directory.path, directory.indexPath].compactMap(\.self)
-        for path in paths {
-            if let refusal = inventory?.refusal(toCreate: path) { throw .invalid(refusal) }
-        }
         for path in paths { try VolumeStore.makeDirectories(path) }
         let isReadOnly = disk.isReadOnly(at: directory.path)
         lock =

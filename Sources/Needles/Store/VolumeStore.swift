@@ -176,8 +176,9 @@ public final class VolumeStore: Sendable {
         let usable = found.compactMap { try? $0.get() }
         let workers = configuration.directories.map { DirectoryWorkers($0.path, configuration) }
         self.workers = workers
-        let failures = found.map {
-            configuration.obstacle.map(DirectoryProblem.absent) ?? VolumeStore.failure($0)
+        let failures = zip(configuration.directories, found).map {
+            (configuration.obstacle ?? $0.absence).map(DirectoryProblem.absent)
+                ?? VolumeStore.failure($1)
         }
         space = DirectorySpace(
             configuration, table: table, failures: failures,

@@ -4,9 +4,21 @@ import Glibc
 package enum BlockDevice {
     /// Returns `major:minor` of the whole device that holds `path`, or `nil` if the path is unusable.
     ///
-    /// Partitions and logical volumes count as the disk that they are on, if it is only one.
+    /// Partitions and logical volumes count as the disk that they are on, if it is only one. A ZFS
+    /// dataset is named by its pool.
     package static func name(under path: String) -> String? {
-        PosixDisk().fileSystemID(at: path).map { whole(name(of: $0), in: "/sys/dev/block") }
+        guard let number = PosixDisk().fileSystemID(at: path) else { return nil }
+        let mount = MountTable.current?.mount(holding: MountTable.resolved(path))
+        return whole(mount.flatMap(shared) ?? name(of: number), in: "/sys/dev/block")
+    }
+
+    /// Returns the name that subvolumes or datasets share, each of which has a device number of its own.
+    static func shared(by mount: MountTable.Mount) -> String? {
+        if mount.type == "zfs" { return "zfs:" + mount.source.prefix { $0 != "/" } }
+        guard mount.type == "btrfs" else { return nil }
+        let node = PathText.components(MountTable.resolved(mount.source)).last ?? ""
+        let text = StreamedFile.text("/sys/class/block/\(node)/dev")
+        return text.map { String($0.prefix { !$0.isWhitespace }) } ?? mount.device
     }
 
     /// Splits a device number as `major(3)` and `minor(3)` do.

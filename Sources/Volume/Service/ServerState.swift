@@ -13,6 +13,8 @@ package final class ServerState: Sendable {
     private static let fileBytes = 4096
 
     private let directory: String
+    /// Why the directory must not be written, if its disk is not mounted.
+    private let absence: String?
     private let disk: any Disk
     private let current: Mutex<Value>
     /// Serializes updates; held while the file is written.
@@ -23,10 +25,11 @@ package final class ServerState: Sendable {
         let first = configuration.directories.first
         let refuge = configuration.obstacle == nil ? nil : configuration.masterDirectory
         directory = refuge ?? first?.indexPath ?? first?.path ?? "."
+        absence = first?.indexPath == nil ? first?.absence : nil
         disk = configuration.disk
         let path = ServerState.path(in: directory)
         var value = Value()
-        if disk.exists(path) {
+        if absence == nil, disk.exists(path) {
             do {
                 value = try Value(
                     serializedBytes: try disk.readFile(path, limit: ServerState.fileBytes))
@@ -52,6 +55,9 @@ package final class ServerState: Sendable {
                     throw .invalid(
                         "version mismatch for VolumeServerState (got \(next.version), want "
                             + "\(wanted.version))")
+                }
+                if let absence {
+                    throw .io("cannot save the server state in \(directory): \(absence)")
                 }
                 next.version += 1
                 next.maintenance = wanted.maintenance

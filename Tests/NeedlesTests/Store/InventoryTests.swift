@@ -25,29 +25,28 @@ import Testing
 
     private func move(_ path: String, to other: String) { #expect(unsafe rename(path, other) == 0) }
 
-    @Test func aMissingDirectoryThatHeldNoVolumeIsNotCreated() throws {
+    @Test func aDirectoryThatHeldNoVolumeIsRemembered() throws {
         try open().close()
         move(paths[1], to: scratch.file("away"))
-        let store = try open()
-        defer { store.close() }
-        #expect(!PosixDisk().exists(paths[1]))
-        #expect(store.directoryStatuses[1].problem?.contains("mount its disk") == true)
+        let remembered = VolumeStore.lastVolumes(.server(paths + [scratch.file("new")]))
+        #expect(remembered[paths[1]] == [] && remembered[scratch.file("new")] == nil)
     }
 
     @Test(arguments: 0..<3)
-    func aMissingDirectoryIsReportedAndNotCreated(position: Int) throws {
+    func anAbsentDirectoryIsReportedAndNotCreated(position: Int) throws {
         let id = try fill()[position]
         move(paths[position], to: scratch.file("away"))
+        var configuration = StoreConfiguration.server(paths)
+        configuration.directories[position].absence = "its disk is away"
         for _ in 0..<2 {
-            let store = try open()
+            #expect(VolumeStore.lastVolumes(configuration)[paths[position]] == [id])
+            let store = try VolumeStore(configuration, logger: quiet)
             #expect(!PosixDisk().exists(paths[position]))
             let problem = store.directoryStatuses[position].problem
-            #expect(problem?.contains("is missing, and held volumes \(id);") == true)
+            #expect(problem?.hasSuffix("not served: its disk is away") == true)
             #expect(store.volumes.count == 2 && store.maxVolumesByDirectory[position] == 0)
             store.close()
         }
-        #expect(VolumeStore.refusal(toCreate: paths[position] + "/master", .server(paths)) != nil)
-        #expect(VolumeStore.refusal(toCreate: paths[position] + "2", .server(paths)) == nil)
         move(scratch.file("away"), to: paths[position])
         let store = try open()
         #expect(store.volumes.count == 3 && store.missingVolumes.isEmpty)
@@ -137,10 +136,7 @@ import Testing
         let record = DirectoryRecord(
             id: "earlier", time: 1, path: paths[0], volumes: [.init(id: 7, collection: "")])
         configuration.recalledDirectories = [record]
-        let error = #expect(throws: NeedleError.self) {
-            try VolumeStore(configuration, logger: quiet)
-        }
-        #expect(error?.description.contains("held volumes 7") == true)
+        #expect(VolumeStore.lastVolumes(configuration) == [paths[0]: [7]])
         #expect(scratch.names.isEmpty)
 
         // no master answered at this start

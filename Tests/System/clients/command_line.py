@@ -114,7 +114,7 @@ class CommandLine(unittest.TestCase):
         self.start([BINARY, "master", "-ip=127.0.0.1", f"-port={port}", "-mdir=m", "-peers=none"])
         (self.base / "admin.conf").write_text(f"master=127.0.0.1:{port}\n")
         self.succeed("weed volume list -options=admin.conf")
-        # A volume server that does start fails at once, because the master has its port.
+        # A volume server that is not taken for a mistake fails at once, because it has no directory.
         self.environment.update(TMPDIR=str(self.base), WEED_IP="127.0.0.1", WEED_PORT=str(port))
         terminal, device = pty.openpty()
         self.addCleanup(os.close, terminal)
@@ -126,6 +126,23 @@ class CommandLine(unittest.TestCase):
                 os.write(terminal, f"{line} 2>&1 | cat > part; mv part result\n".encode())
                 output = self.succeed("cat result && rm result")
                 self.assertEqual("name a subcommand" in output, is_typed, f"{line}: {output}")
+
+    def test_a_path_is_a_path_and_the_temporary_directory_is_no_default(self) -> None:
+        self.environment.update(TMPDIR=str(self.base), WEED_IP="127.0.0.1")
+        before = sorted(self.base.iterdir())
+        for line, says in (("server", "pass -dir="), ("volume -port=0", "pass -dir="), ("master", "pass -mdir="),
+                           ("server -dir='d{1...2}'", "-dir=d1,d2"), ("volume -dir=d -dir.idx='i*'", "pattern"),
+                           ("master -mdir=s3://a", "address"), ("raft adopt -mdir=s3://a -from=a -address=a:1", "address"),
+                           ("backup -dir=s3://a", "address"), ("download -dir=s3://a 1,01637037d6", "address"),
+                           ("export -dir=. -o=s3://a/", "address"), ("certs -dir=host:a 127.0.0.1", "address"),
+                           ("scaffold -output=host:a", "address")):
+            done = self.shell(f"timeout 20 weed {line}")
+            self.assertEqual((done.returncode, says in done.stderr), (2, True), f"{line}: {done.stderr}")
+        self.assertEqual(sorted(self.base.iterdir()), before)
+        port = free_port()
+        server = f"weed server -master.port={port} -volume.port=0"
+        self.succeed(f"""({server} -dir=. & until weed status -master=127.0.0.1:{port}; do sleep 0.1; done; kill $!; wait)""")
+        self.assertIn("no -dir was given", self.shell(f"{server} 2>log & until grep -q 'try it' log || ! kill -0 $!; do sleep 0.1; done; kill $!; wait; cat log").stdout)
 
     def test_a_file_that_reports_no_size_is_not_stored_empty(self) -> None:
         port = free_port()

@@ -210,11 +210,11 @@ def readable_disk(lab, files):
 def unmounted_disk(lab, files):
     disk = set_up_disk(lab, files)
     with lab.stopped(lab.third):
-        mount_tmpfs(disk.path)
+        (aside := lab.base / "aside").mkdir()
+        run(["mount", "--move", str(disk.path), str(aside)])
     with lab.section("A directory is missing or empty") as section:
         section.wait(1)
-        with lab.stopped(lab.third):
-            disk.unmount()
+        run(["mount", "--move", str(aside), str(disk.path)])
         end_healthy(section, files)
 
 
@@ -226,12 +226,18 @@ def no_disk_mounted(lab, files):
     run(["mount", "--bind", str(lab.base / "fstab"), "/etc/fstab"])
     lab.cleanups.callback(run, ["umount", "/etc/fstab"])
     ports = lab.free_port(), lab.free_port()
-    for words in (f"server -master.port={ports[0]} -volume.port={ports[1]} -dir=disk/weed", f"master -port={ports[0]} -mdir=link/weed",
-                  f"volume -port={ports[0]} {lab.master_flag} -dir={point}/weed"):
-        lab.offline(*words.split(), "-ip=127.0.0.1", code=78, says="is not mounted")
-    lab.run("backup -dir=disk/backup", code=78, says="is not mounted")
+    for words in (f"server -master.port={ports[0]} -volume.port={ports[1]} -dir=disk", f"master -port={ports[0]} -mdir=link/weed",
+                  f"volume -port={ports[0]} {lab.master_flag} -dir={point}/weed",
+                  f"volume -port={ports[0]} {lab.master_flag} -dir=. -dir.idx=disk"):
+        with lab.spawn(*words.split(), "-ip=127.0.0.1") as server:
+            line = next((line for line in server.stdout if "waiting" in line or "ready" in line), "")
+            server.kill()
+        check(f"no disk is mounted at {point}, which is in /etc/fstab" in line, f"weed {words}: {line}")
+    lab.run("backup -dir=disk", code=78, says="no disk is mounted")
+    lab.offline("raft", "adopt", "-mdir=disk", "-from=cluster.json", "-address=127.0.0.1:1", code=78, says="no disk is mounted")
     check(not any(point.iterdir()), "a directory was created")
-    (point / "backup").mkdir()
+    (point / "backup").mkdir(), (point / "backup/use-this-disk").touch()
+    lab.run("backup -dir=disk/backup")
     lab.run("backup -dir=disk/backup")
 
 

@@ -10,6 +10,9 @@
     conversion   an existing server turns the flag on, loses its system disk, and turns the flag off
     growth       encoded and replicated data spreads over machines that join
     late_master  `weed volume` creates no directory that a master which starts with it remembers
+    late_disks   without -eachDisk, a server waits for its only disk, serves without one of two, and takes each up
+    late_state   a server with peers serves its other disk while that of its master's state is away
+    odd_mounts   a container's bare mount point is told from a new disk, and so is a new disk after a subvolume
     stored       the machine of release 0.7 starts, and knows which of its disks is missing
     life         restic and rclone write while four disks fail in turn, data is encoded, and two machines join
 
@@ -366,8 +369,100 @@ def late_master(lab, _):
     lab.servers = []
     server.terminate(), master.terminate(), shutil.rmtree(server.directory)
     server.start(), time.sleep(1), master.start()
-    lab.wait("the refusal", lambda: not server.is_running())
-    check("is missing, and held volumes" in server.log() and not server.directory.exists(), f"the directory was created: {server.log()}")
+    lab.wait("the refusal", lambda: "is missing, and held volumes" in server.log() or server.directory.exists())
+    check(not server.directory.exists(), f"the directory was created: {server.log()}")
+    server.directory.mkdir(), lab.says("Volume servers:  1 of 1 up", code=1)
+
+
+class Movable:
+    """A disk in memory, which keeps its files while it is not mounted at its place."""
+
+    def __init__(self, lab, name):
+        self.path, self.shelf = lab.base / name, lab.base / f"{name}-shelf"
+        self.path.mkdir(), self.shelf.mkdir(), mount_tmpfs(self.shelf), self.mount()
+        lab.cleanups.callback(subprocess.run, ["umount", "--lazy", self.path, self.shelf], capture_output=True, check=False)
+
+    def mount(self):
+        run(["mount", "--bind", str(self.shelf), str(self.path)])
+
+    def unmount(self):
+        run(["umount", str(self.path)])
+
+    def check_untouched(self):
+        check(not (names := os.listdir(self.path)), f"the server has written {names} into the mount point")
+
+
+def plain_machine(lab, directories, *flags, name="one"):
+    """Returns a server without -eachDisk, whose master's state is in its first directory."""
+    node = lab.machine(directories, *flags, name=name)
+    node.words = [word for word in node.words if word != "-eachDisk" and not word.startswith("-master.dir")]
+    return node
+
+
+@needs_disks()
+def late_disks(lab, random):
+    first, second = Movable(lab, "first"), Movable(lab, "second")
+    node = plain_machine(lab, [first.path, second.path])
+    # No fstab has these disks, so only the service's own directory can remember both.
+    (state := lab.base / "service").mkdir()
+    node.words[:0] = ["env", f"STATE_DIRECTORY={state}"]
+    objects = Objects(lab, lab.boot(node).s3, random)
+    objects.fill("a/", 10), lab.grow("more", "-count=4"), node.terminate()
+    check(any(second.path.glob("*.dat")), "the second disk has no volume")
+
+    first.unmount(), second.unmount(), node.start()
+    lab.says(f"the server is waiting for {first.path}: no disk is mounted at {first.path}", code=1), first.check_untouched()
+    first.mount(), lab.says(f"no disk is mounted at {second.path}", code=1), lab.grow("meanwhile"), second.check_untouched()
+    second.mount(), lab.healthy(), objects.verify(), objects.fill("b/", 5), node.terminate()
+
+    second.unmount(), lab.boot(node), lab.says(f"create {second.path}/use-this-disk", code=1)
+    (consent := second.path / "use-this-disk").touch()
+    lab.wait("the consent to be spent", lambda: not consent.exists()), lab.says("unavailable", code=1), node.terminate()
+    check((second.path / "vol_dir.uuid").exists(), "the chosen directory is not used")
+    second.mount(), lab.boot(node), lab.healthy(), node.terminate()
+    second.unmount(), lab.boot(node), lab.says(f"no disk is mounted at {second.path}", code=1)
+
+
+@needs_disks()
+def late_state(lab, _):
+    first, second = Movable(lab, "first"), Movable(lab, "second")
+    others = [lab.node("master", lab.free_port()) for _ in range(2)]
+    node = plain_machine(lab, [first.path, second.path])
+    lab.masters += others
+    peers = ",".join(master.address for master in lab.masters)
+    node.words.append(f"-master.peers={peers}")
+    for master in others:
+        master.words.append(f"-peers={peers}"), master.start()
+    lab.boot(node), lab.healthy(), node.terminate()
+    first.unmount(), lab.boot(node), lab.says(f"no disk is mounted at {first.path}", code=1)
+    node.s3.put("meanwhile"), node.s3.put("meanwhile/a", b"kept"), first.check_untouched()
+    first.mount(), lab.healthy()
+    check(node.s3.get("meanwhile/a") == b"kept", "the object has changed")
+
+
+@needs_disks("mkfs.btrfs", "btrfs")
+def odd_mounts(lab, random):
+    host, inside = Movable(lab, "host"), lab.base / "inside"
+
+    def bind(has_disk):
+        """Gives the container what the host has at its mount point."""
+        if has_disk:
+            mount_tmpfs(host.path / "disk")
+        run(["mount", "--bind", str(host.path / "disk"), str(inside)])
+        if has_disk:
+            run(["umount", str(host.path / "disk")])
+    (host.path / "disk").mkdir(), inside.mkdir(), bind(has_disk=True)
+    lab.cleanups.callback(run, ["umount", "--lazy", str(inside)])
+    (disk,) = lab.disks(1, "btrfs")
+    disk.directory.rmdir(), run(["btrfs", "subvolume", "create", str(disk.directory)])
+    node = lab.boot(lab.machine([inside / "weed", disk.directory]))
+    objects = Objects(lab, node.s3, random)
+    objects.fill("a/", 10), lab.heals(), node.terminate()
+
+    run(["umount", str(inside)]), bind(has_disk=False), lab.boot(node), lab.says(f"no disk is mounted at {inside}", code=1)
+    check(not os.listdir(inside), "the server has written to the host's disk")
+    bind(has_disk=True), lab.cleanups.callback(run, ["umount", "--lazy", str(inside)]), lab.heals(), node.terminate()
+    disk.unmount(), disk.mount_empty(), lab.boot(node), lab.heals(), objects.verify()
 
 
 @needs_disks()
@@ -438,4 +533,5 @@ def life(lab, random):
 
 if __name__ == "__main__":
     CAN_MOUNT = enter_private_mounts()
-    run_scenarios("s3-disks", __doc__, [refusals, processes, swaps, crowded, mirror, odd_disks, conversion, growth, late_master, stored, life], Machines)
+    run_scenarios("s3-disks", __doc__, [refusals, processes, swaps, crowded, mirror, odd_disks, conversion, growth, late_master,
+                                        late_disks, late_state, odd_mounts, stored, life], Machines)

@@ -205,9 +205,10 @@ class Disks(DiskTest):
         self.stop(lab.masters.pop())
         subprocess.run(["umount", self.disk], check=True)
         lab.start_master()
-        self.assertEqual(server.start().process.process.wait(TIMEOUT), 78)
-        self.assertIn(f"{directory} is missing", lab.logs())
+        server.start()
+        lab.wait("the refusal", lambda: f"{directory}: the directory is missing" in lab.logs() or directory.exists())
         self.assertFalse(directory.exists())
+        server.kill()
 
         directory.mkdir()
         lab.join(server)

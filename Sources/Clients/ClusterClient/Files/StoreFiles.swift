@@ -34,7 +34,7 @@ package enum StoreFiles {
             + #"|replica|(torn|displaced)-[-\d]+)(\.copy)?(-lock)?"#
         let ofDirectory =
             #"(volume|owner)\.lock|vol_dir\.uuid|volume-inventory|missing-volumes|space\.reserve"#
-            + #"|volume-runs|outdated-copy|each-disk"#
+            + #"|volume-runs|outdated-copy|each-disk|mounts\.json|use-this-disk"#
             + #"|cluster\.json|state\.pb|scrub\.progress|copies\.(owed|underway)|security\.[a-z]+"#
             + #"|raft|IDENTITY|ballast|data\.mdb(\.copy)?(-lock)?"#
         let pattern = try? Regex(#"(?s)(\#(ofVolume)|\#(ofDirectory))(\.tmp)?|.*\.incoming"#)

@@ -49,7 +49,6 @@ package struct BackupDirectory: Sendable {
 
     /// Creates the directory if necessary, and locks it against other backups and against servers.
     func lock() throws -> OfflineDirectory {
-        if let refusal = MountTable.refusal(toCreate: path) { throw ClientFailure.state(refusal) }
         try disk.makeDirectories(path)
         try checkHasOnlyBackups()
         let lock = try OfflineDirectory(path)

@@ -44,7 +44,8 @@ struct BackupCommand: Previewable {
     init(_ flags: FlagReader) {
         flags.advise(on: "<command>", "Name the backup directory with -dir.")
         masters = MasterList(flags)
-        directory = flags.path("dir", default: ".", "The backup directory; created if necessary.")
+        directory = flags.path(
+            "dir", default: ".", for: .store, "The backup directory; created if necessary.")
         generations = flags.optional(
             "generations",
             "Generations to keep of these volumes. The directory remembers it; at first it is "
@@ -101,6 +102,7 @@ struct BackupCommand: Previewable {
     var makesCopies: Bool { true }
 
     func preview(_ preview: Preview) throws {
+        try awaitDisk(seconds: 0)
         try OutputPath.checkWritable(directory: self.directory)
         // The run creates its directory, which may be where the metrics go.
         if !metricsFile.isEmpty, PosixDisk().exists(self.directory) {
@@ -152,9 +154,10 @@ struct BackupCommand: Previewable {
                 }
             }
         }
-        ReadOnlyHint.warn(about: [self.directory])
         SettingFlags.warnOfVariables(for: ["replication", "ttl"])
         let made = Result { () throws -> Generation in
+            try awaitDisk(seconds: patience ?? 0)
+            ReadOnlyHint.warn(about: [self.directory])
             // As root, switch to the directory's owner. Otherwise this run would create files that
             // the owner's later runs could not change.
             guard geteuid() == 0, let (user, path) = directory.owner else {
@@ -173,6 +176,10 @@ struct BackupCommand: Previewable {
         running.withLock { $0 = nil }
         switch made {
         case .success(let generation):
+            let site = DirectorySite(self.directory, .backup)
+            for failure in SiteRecords(in: []).save([site], in: []) {
+                Terminal.error("weed: cannot record where the backup is mounted: \(failure)")
+            }
             reporter.report(error: generation.shortfall, maxVolumeID: directory.maxVolumeID)
         case .failure(let error):
             reporter.report(error: "\(error)", maxVolumeID: directory.maxVolumeID)
@@ -184,6 +191,20 @@ struct BackupCommand: Previewable {
         }
         try result.get()
         try metrics.get()
+    }
+
+    /// Throws unless the directory is on its disk, for which a run at boot may have to wait.
+    private func awaitDisk(seconds: Int) throws(CommandFailure) {
+        let limit = min(.seconds(seconds), DiskWait.limit)
+        let deadline = ContinuousClock.now + limit
+        var isFirst = true
+        while let absence = SiteRecords.absence(of: directory, .backup) {
+            guard ContinuousClock.now < deadline else { throw .state(absence) }
+            if exchange(&isFirst, with: false) {
+                Terminal.error("weed: waiting up to \(limit.components.seconds) s for \(absence)")
+            }
+            sleep(1)
+        }
     }
 
     /// Prints the result of a finished run, and throws unless its generation is complete.

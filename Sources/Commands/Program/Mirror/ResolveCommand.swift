@@ -45,7 +45,9 @@ struct ResolveCommand: Previewable {
             )
             + choice(.discard, "discard", "Give up this site's own files.")
         directory = flags.commandLineOnly {
-            $0.path("dir", "With -keepUploads or -keep, the directory for versions that lose.")
+            $0.path(
+                "dir", for: .output,
+                "With -keepUploads or -keep, the directory for versions that lose.")
         }
         isConfirmed = Confirmation.isGiven(flags)
         volumes = VolumeArguments(flags, isRequired: false)
@@ -156,6 +158,9 @@ struct ResolveCommand: Previewable {
     }
 
     func run() throws {
+        if let absence = directory.flatMap({ SiteRecords.absence(of: $0, .backup) }) {
+            throw CommandFailure.state(absence)
+        }
         let primary = try peer.site(of: admin.masters)
         if choices == [.discard], !isConfirmed { try confirmDiscard(primary) }
         let account = try ResolutionAccount(directory: directory)

@@ -31,7 +31,7 @@ enum RaftCommand {
         init(_ flags: FlagReader) {
             flags.accept("dir", for: "mdir")
             directory = flags.path(
-                "mdir", default: ".",
+                "mdir", default: ".", for: .store,
                 "The master's directory: -mdir of weed master, or -dir of weed server.")
         }
 
@@ -298,6 +298,9 @@ extension RaftCommand {
 
         /// Returns the identity for the new master, or throws if the cluster cannot be adopted.
         private func nextIdentity() throws -> ClusterIdentity {
+            if let absence = SiteRecords.absence(of: master.directory, .master) {
+                throw CommandFailure.state(absence)
+            }
             guard let memory = try ClusterFile.read(file) else {
                 throw CommandFailure.state("\(file): no such file")
             }

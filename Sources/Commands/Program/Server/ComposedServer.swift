@@ -16,7 +16,14 @@ enum ComposedServer {
     static func start(
         _ settings: MasterSettings, _ process: ProcessSettings, _ context: ServerProcess.Context
     ) async throws(CommandFailure) -> ServerProcess.Running {
+        let directories = ServerDirectories(nil, master: settings.directory)
+        try await DiskWait(process: process, context: context)
+            .until(masterPort: settings.ports.http) {
+                directories.absences()[settings.directory].map { "\(settings.directory): \($0)" }
+            }
+        ReadOnlyHint.warn(about: [settings.directory])
         let master = try await MasterPart.start(settings, process, context, flag: "port")
+        directories.record(logger: context.logger)
         let facts = StartFacts(process: process, master: (settings, master.ports))
         return ServerProcess.Running(
             settle: { _ = await master.hasLeader(within: ComposedServer.leaderTime) },
@@ -29,18 +36,27 @@ enum ComposedServer {
         _ configuration: ServerConfiguration, _ context: ServerProcess.Context
     ) async throws(CommandFailure) -> ServerProcess.Running {
         let process = configuration.process
-        let supervised = try await SupervisedMaster(configuration.master, process, context)
-        let master = supervised.first
+        let supervised =
+            configuration.lacksMaster
+            ? nil : try await SupervisedMaster(configuration.master, process, context)
+        let master = supervised?.first
+        let masters =
+            master?.masters ?? MasterList(masters: configuration.otherMasters, isGiven: false)
+        let directory = configuration.master.directory
+        if master == nil {
+            context.logger.error("the master does not run until \(directory) can be used")
+        }
         let volume: VolumePart
         do throws(CommandFailure) {
             var settings = configuration.volume
-            settings.masters = master.masters
+            settings.masters = masters
             volume = try await VolumePart.start(
                 settings, process, context, prefix: "volume.",
                 volumeSizeLimit: configuration.master.volumeSizeLimit,
-                masterDirectory: configuration.master.directory)
+                masterDirectory: master == nil ? nil : directory,
+                awaitedMaster: master == nil ? directory : nil)
         } catch {
-            await supervised.stop()
+            await supervised?.stop()
             throw error
         }
         var gateway: GatewayPart?
@@ -48,7 +64,7 @@ enum ComposedServer {
             if let settings = configuration.gateway {
                 let buckets = volume.service.buckets
                 gateway = try await GatewayPart(
-                    settings, process, context, masters: master.masters,
+                    settings, process, context, masters: masters,
                     neighbor: (
                         volume.service.url,
                         { request, loop throws(BucketError) in
@@ -58,18 +74,20 @@ enum ComposedServer {
                     ))
             }
         } catch {
-            await supervised.stop()
+            await supervised?.stop()
             await volume.stop()
             throw error
         }
         var facts = volume.facts(process)
-        facts.master = (configuration.master, master.ports)
+        facts.master = master.map { (configuration.master, $0.ports) }
         // The master stops before the volume server, so that no new file ids are assigned while
         // in-flight uploads finish.
         return ServerProcess.Running(
             settle: {
                 // Wait, so that the first request after the ready message finds a volume server.
-                guard await master.hasLeader(within: ComposedServer.leaderTime) else { return }
+                guard await master?.hasLeader(within: ComposedServer.leaderTime) != false else {
+                    return
+                }
                 if await !volume.joined(within: ComposedServer.joinTime) {
                     context.logger.warning(
                         "the volume server has not joined its master yet",
@@ -81,18 +99,20 @@ enum ComposedServer {
             loadNewVolumes: { try await volume.service.loadNewVolumes() },
             stops: [
                 { [gateway] in await gateway?.stop() }, { _ = await volume.leave() },
-                { await supervised.stop() }, { await volume.stop() },
+                { await supervised?.stop() }, { await volume.stop() },
             ])
     }
 
     /// Returns the startup report of a process with a master, which knows its cluster only by now.
     private static func report(
-        _ facts: StartFacts, _ master: MasterPart, gateway: GatewayPart?, took time: Duration,
+        _ facts: StartFacts, _ master: MasterPart?, gateway: GatewayPart?, took time: Duration,
         _ context: ServerProcess.Context
     ) -> [String] {
         var facts = facts
-        facts.cluster = master.service.report
-        facts.masterHost = master.service.advertisedHost
+        if let master {
+            facts.cluster = master.service.report
+            facts.masterHost = master.service.advertisedHost
+        }
         return StartReport(facts, took: time, listening: context.listening).lines
             + (gateway?.report ?? [])
     }
@@ -111,6 +131,7 @@ extension ComposedServer {
         var gateway: GatewayPart?
         do throws(CommandFailure) {
             try DiskRecord.prepare(layout, responsive: configuration.readableDirectories)
+            ServerDirectories(nil, master: layout.masterDirectory).record(logger: context.logger)
             disks = try await SupervisedDisks(layout, masters: master.masters, context)
             started = disks
             if let settings = configuration.gateway {

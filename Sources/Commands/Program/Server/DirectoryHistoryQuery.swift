@@ -3,9 +3,7 @@ import ClusterClient
 import CommandSupport
 import HTTPClient
 import Model
-import Needles
 import Platform
-import Raft
 import Sockets
 
 /// Asks the masters which volumes this server's directories used to hold.
@@ -59,16 +57,16 @@ struct DirectoryHistoryQuery: Sendable {
         }
     }
 
-    /// Queries the masters only if one of the store's directories is missing or new.
-    func records(for store: StoreConfiguration, waitsForMaster: Bool = false) async
+    /// Queries the masters only if one of the server's directories is missing or new.
+    func records(for volume: VolumeSettings, waitsForMaster: Bool = false) async
         -> [DirectoryRecord]
     {
-        guard store.obstacle == nil else { return [] }
-        let areKnown = store.directories.allSatisfy { store.disk.exists("\($0.path)/vol_dir.uuid") }
-        guard !areKnown else { return [] }
-        let wouldCreate = store.directories.contains {
-            !store.disk.exists($0.path) && VolumeStore.refusal(toCreate: $0.path, store) == nil
-        }
+        guard volume.role?.obstacle == nil else { return [] }
+        let disk = PosixDisk()
+        let paths = volume.directories.map(\.path)
+        guard !paths.allSatisfy({ disk.exists("\($0)/vol_dir.uuid") }) else { return [] }
+        let absences = ServerDirectories(volume, master: nil).absences()
+        let wouldCreate = paths.contains { !disk.exists($0) && absences[$0] == nil }
         let deadline = ContinuousClock.now + (waitsForMaster && wouldCreate ? Self.patience : .zero)
         while true {
             if let records = await answers() { return records }
@@ -76,21 +74,5 @@ struct DirectoryHistoryQuery: Sendable {
                 return []
             }
         }
-    }
-
-    /// Keeps the master of `weed server` from recreating a missing data directory.
-    static func checkMasterDirectory(
-        _ configuration: ServerConfiguration, loops: Loops
-    ) async throws(CommandFailure) {
-        let master = configuration.master
-        let volume = configuration.volume
-        var store = StoreConfiguration(volume)
-        guard configuration.disks == nil, !store.disk.exists(master.directory) else { return }
-        let own = HostPort(host: configuration.process.address.host, port: volume.ports.http)
-        store.recalledDirectories = await DirectoryHistoryQuery(
-            masters: master.peers.addresses, server: own, loops: loops
-        ).records(for: store)
-        guard let refusal = VolumeStore.refusal(toCreate: master.directory, store) else { return }
-        throw .state("\(refusal); the master's state is kept there too (-master.dir)")
     }
 }

@@ -24,8 +24,7 @@ struct MasterCommand: Runnable, ServerRunnable {
         // Default to the first data directory, as `weed server` does, unless an earlier run left
         // its state in the temporary directory.
         flags.derive("mdir", from: ["dir"]) { values in
-            StoreFiles.holdsMaster(PosixDisk.temporaryDirectory)
-                ? nil : values[0].flatMap { CommaList.items($0).first }
+            TemporaryStore.hasMaster ? nil : values[0].flatMap { CommaList.items($0).first }
         }
         process = ProcessFlags(flags)
         master = MasterFlags(flags, prefix: "")
@@ -48,8 +47,8 @@ struct MasterCommand: Runnable, ServerRunnable {
 
     func run() throws {
         let (settings, master) = try settings()
+        if self.master.dir == nil { try TemporaryStore.requireMaster() }
         try ServerProcess(settings, process) { context in
-            ReadOnlyHint.warn(about: [master.directory])
             return try await ComposedServer.start(master, settings, context)
         }.runUntilStopped()
     }

@@ -164,10 +164,8 @@ struct MasterPart: Sendable {
     var masters: MasterList {
         let own = PeerAddress(
             host: process.address.host, port: ports.http, grpcPort: ports.grpc)
-        let others = settings.peers.addresses.compactMap { PeerAddress($0) }.map { peer in
-            settings.peersWithCustomGRPCPort.first { $0 == peer } ?? peer
-        }
-        return MasterList(masters: [own] + others.filter { $0 != own }, isGiven: false)
+        let others = settings.listedMasters.filter { $0 != own }
+        return MasterList(masters: [own] + others, isGiven: false)
     }
 
     /// Waits up to `limit` for a leader, and returns whether there is one.

@@ -60,11 +60,14 @@ struct ServerCommand: Runnable, ServerRunnable {
     func run() throws {
         if let path = ProcessSetup.ownDisk { return try DiskServer.run(path, self) }
         let configuration = try ServerConfiguration(self)
+        if store.dir == nil, master.dir != nil || !TemporaryStore.hasMaster {
+            try TemporaryStore.requireVolumes()
+        }
         try ServerProcess(configuration.process, process) { context in
+            var configuration = configuration
+            try await configuration.awaitDisks(context)
             ReadOnlyHint.warn(
                 about: configuration.volume.allDirectories + [configuration.master.directory])
-            try await DirectoryHistoryQuery.checkMasterDirectory(
-                configuration, loops: context.loops)
             guard let disks = configuration.disks else {
                 return try await ComposedServer.start(configuration, context)
             }

@@ -104,8 +104,7 @@ struct StoreFlags {
 
     init(_ flags: FlagReader) {
         dir = flags.path(
-            "dir", isList: true,
-            "Comma-separated data directories. Default: the temporary directory.")
+            "dir", isList: true, for: .store, "Comma-separated data directories; required.")
         dataCenter = flags.value(
             "dataCenter", default: "", "This server's data center.")
         rack = flags.value("rack", default: "", "This server's rack.")
@@ -165,9 +164,9 @@ struct MasterFlags {
             prefix + "port.grpc",
             "\(whose) gRPC port. Default: port + 10000; any other must also be given in -peers.")
         dir = flags.path(
-            isPart ? "master.dir" : "mdir", or: isPart ? "mdir" : nil,
-            "Directory of the master's state. Default: "
-                + (isPart ? "the -dir that has it, or else the first." : "the temporary directory.")
+            isPart ? "master.dir" : "mdir", or: isPart ? "mdir" : nil, for: .store,
+            "Directory of the master's state"
+                + (isPart ? ". Default: the -dir that has it, or else the first." : "; required.")
         )
         volumeSizeLimitMB = flags.value(
             prefix + "volumeSizeLimitMB", default: 30720,
@@ -311,7 +310,7 @@ struct VolumeFlags {
             space. Default: 8, raised on demand.
             """)
         indexDirectory = flags.path(
-            prefix + "dir.idx",
+            prefix + "dir.idx", for: .store,
             "A separate directory for indexes. Default: the data directories.")
         disk = flags.value(
             prefix + "disk", default: "",

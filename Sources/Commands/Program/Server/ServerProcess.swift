@@ -22,6 +22,12 @@ struct ServerProcess: Sendable {
         var departure: Departure?
         /// Restarts all components gracefully, so that the master can join another cluster.
         let restart: @Sendable (Departure) -> Void
+        /// The directories for which the components were restarted so far.
+        let arrivals: Set<String>
+        /// Restarts all components gracefully, so that they use directories that have come late.
+        let takeUp: @Sendable ([String]) -> Void
+        /// Returns whether the process is going to exit, as opposed to restarting its components.
+        let isExiting: @Sendable () -> Bool
         /// Stops the process gracefully, as a signal does.
         let stop: @Sendable () -> Void
         /// Stops the process gracefully after a fatal error; only the first failure is reported.
@@ -85,17 +91,21 @@ struct ServerProcess: Sendable {
         defer { accessLog?.flush() }
         let loops = Loops(count: settings.threads)
         let ending = ShutdownRequest()
-        var departure: Departure?
+        var restart: ShutdownRequest.Restart?
+        var arrivals: Set<String> = []
         repeat {
             let context = Context(
                 loops: loops, logger: logger, listening: listening,
                 metrics: MetricsSources(access: settings.access.control, accessLog: accessLog),
                 accessLog: accessLog,
-                departure: departure, restart: { ending.restart(for: $0) },
+                departure: restart?.departure, restart: { ending.restart(for: $0) },
+                arrivals: arrivals, takeUp: { ending.restart(arrivals: $0) },
+                isExiting: { ending.isFinal },
                 stop: { ending.stop(failure: nil) }, fail: { ending.stop(failure: $0) })
             try await serve(context, signals, until: ending)
-            departure = try ending.takeRestart()
-        } while departure != nil
+            restart = try ending.takeRestart()
+            arrivals.formUnion(restart?.arrivals ?? [])
+        } while restart != nil
         // The event loops run until exit, because peer connections may still have timers on them.
         Terminal.error("weed: stopped; all acknowledged writes are on disk")
     }

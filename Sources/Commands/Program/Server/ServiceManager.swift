@@ -1,3 +1,4 @@
+import CommandSupport
 import Glibc
 
 /// Sends state notifications to systemd, for services with `Type=notify`.
@@ -7,6 +8,9 @@ enum ServiceManager {
 
     /// Reports that the server is shutting down.
     static func stopping() { tell("STOPPING=1") }
+
+    /// Sets the line that `systemctl status` shows; an empty one removes it.
+    static func status(_ line: String) { tell("STATUS=\(Terminal.line(line))") }
 
     private static func tell(_ state: String) {
         guard let name = unsafe getenv("NOTIFY_SOCKET") else { return }

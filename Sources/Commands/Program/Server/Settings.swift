@@ -110,6 +110,13 @@ struct MasterSettings: Sendable {
     /// Whether the same process runs an S3 gateway.
     var hasGateway = false
 
+    /// The masters in `-peers`, with their gRPC ports.
+    var listedMasters: [PeerAddress] {
+        peers.addresses.compactMap { PeerAddress($0) }.map { peer in
+            peersWithCustomGRPCPort.first { $0 == peer } ?? peer
+        }
+    }
+
     /// Validates the flags; `data` has the directories of the same process's volume server.
     init(_ flags: MasterFlags, _ process: ProcessSettings, directory: String, data: [String] = [])
         throws
@@ -243,6 +250,8 @@ struct VolumeSettings: Sendable {
         var maxVolumes: Int
         /// The disk type: `hdd`, `ssd` or a custom tag; empty means `hdd`.
         var diskType: String
+        /// Why the server runs without the directory, if its disk is away.
+        var absence: String?
     }
 
     init(_ flags: VolumeFlags, _ store: StoreFlags, masters: MasterList) throws {

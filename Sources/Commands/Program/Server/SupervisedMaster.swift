@@ -44,9 +44,15 @@ final class SupervisedMaster: Sendable {
         // The volume server and the clients know the ports that were picked at the first start.
         settings.ports = (first.ports.http, first.ports.grpc)
         context.departure = nil
+        let record = DirectorySite(settings.directory, .master).record
         let task = Task { [settings, context] in
             await self.restart(after: failures, in: settings.directory, logger: context.logger) {
-                () async throws(CommandFailure) in try await start(settings, context)
+                () async throws(CommandFailure) in
+                // The master may have failed because its disk is gone.
+                if let absence = DirectorySite(settings.directory, .master).absence(after: record) {
+                    throw CommandFailure("\(settings.directory): \(absence)")
+                }
+                return try await start(settings, context)
             }
         }
         supervision.withLock { $0 = task }

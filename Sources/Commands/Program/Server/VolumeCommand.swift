@@ -44,8 +44,7 @@ struct VolumeCommand: Runnable, ServerRunnable {
 
     /// Whether the command line may be that of an admin command whose subcommand was left out.
     ///
-    /// A server started by that mistake would receive volumes in the temporary directory. A script
-    /// that passes `-master`, or relies on its default, still starts a server, as with SeaweedFS.
+    /// Such a user needs to hear of the subcommands, and not only that `-dir` is missing.
     func mayLackSubcommand(isInteractive: Bool) -> Bool {
         invocation.isBare && (isInteractive || invocation.inheritsMasters)
     }
@@ -86,6 +85,7 @@ struct VolumeCommand: Runnable, ServerRunnable {
                     + Self.subcommands.map(\.name).joined(separator: ", "))
         }
         let (settings, volume) = try settings()
+        if store.dir == nil { try TemporaryStore.requireVolumes() }
         try ServerProcess(settings, process) { context in
             ReadOnlyHint.warn(about: volume.allDirectories)
             return try await ComposedServer.start(volume, settings, context)

@@ -32,6 +32,9 @@ struct VolumePart: Sendable {
     ///
     /// At startup, no master may have been available for that ``DirectoryHistoryQuery``.
     private let recall: Task<Void, Never>
+    /// Looks out for the directories that the server has started without.
+    private let lateDisks: Task<Void, Never>?
+    private let isExiting: @Sendable () -> Bool
 
     /// The maximum number of recovery lines in the start-up report; the debug log has them all.
     static let recoveryLineLimit = 10
@@ -39,13 +42,26 @@ struct VolumePart: Sendable {
     /// Starts the volume server, and returns once it is serving requests.
     ///
     /// `prefix` precedes flag names in error messages. `volumeSizeLimit`, if given, overrides the
-    /// store's default size of a full volume.
+    /// store's default size of a full volume. `awaitedMaster` is the directory of the process's
+    /// master, if that does not run because its disk is away.
     static func start(
         _ settings: VolumeSettings, _ process: ProcessSettings, _ context: ServerProcess.Context,
-        prefix: String, volumeSizeLimit: UInt64? = nil, masterDirectory: String? = nil
+        prefix: String, volumeSizeLimit: UInt64? = nil, masterDirectory: String? = nil,
+        awaitedMaster: String? = nil
     ) async throws(CommandFailure) -> VolumePart {
+        let recall = DirectoryHistoryQuery(
+            masters: settings.masters.addresses,
+            server: HostPort(host: process.address.host, port: settings.ports.http),
+            loops: context.loops)
+        let recalled = await recall.records(for: settings, waitsForMaster: masterDirectory == nil)
+        let wait = DiskWait(process: process, context: context)
+        // A disk server has judged its one directory already.
+        let directories =
+            settings.role == nil
+            ? ServerDirectories(
+                settings, master: masterDirectory ?? awaitedMaster, recalled: recalled) : nil
+        let settings = try await awaitDirectories(directories, of: settings, wait)
         let began = ContinuousClock.now
-        if settings.role == nil { try DiskMark.release(settings.directories.map(\.path)) }
         let bucket = try TierSettings.reloadingClient { [logger = context.logger] in
             logger.warning("\($0)")
         }
@@ -64,16 +80,16 @@ struct VolumePart: Sendable {
                     "anyone can read deleted files on -\(prefix)port.public until the next vacuum: "
                         + "set -\(prefix)readDeleted=writers")
             }
-            let recall = DirectoryHistoryQuery(
-                masters: settings.masters.addresses,
-                server: HostPort(host: process.address.host, port: settings.ports.http),
-                loops: context.loops)
-            configuration.store.recalledDirectories = await recall.records(
-                for: configuration.store, waitsForMaster: masterDirectory == nil)
+            configuration.store.recalledDirectories = recalled
             let service = try await VolumeService.start(
                 configuration, loops: context.loops, master: link, admin: VolumeAdminRoutes.self,
                 logger: context.logger)
             if let width = settings.offsetWidth { service.store.tell(width) }
+            let unused =
+                settings.directories.map(\.path).filter {
+                    !service.store.usableDirectories.contains($0)
+                } + [awaitedMaster].compactMap(\.self)
+            directories?.record(except: unused, logger: context.logger)
             let recoverySeconds = (ContinuousClock.now - began) / .seconds(1)
             for line in service.store.startReport.dropFirst() { context.logger.debug("\(line)") }
             let remote = try await serve(service, link, channels, settings, process, context)
@@ -104,12 +120,34 @@ struct VolumePart: Sendable {
                     }
                     guard !Task.isCancelled else { return }
                     await service.recall(await recall.records())
-                })
+                }, lateDisks: directories.flatMap { wait.watch(unused, of: $0) },
+                isExiting: context.isExiting)
         } catch {
             await channels.close()
-            throw StartFailure.make(
+            let failure = StartFailure.make(
                 error, bind: process.bind, port: settings.ports.http, "\(prefix)port")
+            // The next start may succeed with a disk that is only late.
+            let lacksDisk = settings.directories.contains { $0.absence != nil }
+            throw lacksDisk ? CommandFailure(failure.description) : failure
         }
+    }
+
+    /// Waits until the server has a directory to start with, and marks those that it must not use.
+    private static func awaitDirectories(
+        _ directories: ServerDirectories?, of settings: VolumeSettings, _ wait: DiskWait
+    ) async throws(CommandFailure) -> VolumeSettings {
+        guard let directories else { return settings }
+        var absences: [String: String] = [:]
+        try await wait.until {
+            absences = directories.absences()
+            return directories.obstacle(among: absences)
+        }
+        var settings = settings
+        for (number, directory) in settings.directories.enumerated() {
+            settings.directories[number].absence = absences[directory.path]
+        }
+        try DiskMark.release(settings.directories.filter { $0.absence == nil }.map(\.path))
+        return settings
     }
 
     /// Returns the link to the masters, and the writer of the `cluster.json` in which the server
@@ -117,7 +155,8 @@ struct VolumePart: Sendable {
     private static func makeLink(
         _ settings: VolumeSettings, _ channels: PeerChannels, _ context: ServerProcess.Context
     ) throws(CommandFailure) -> (MasterLink, ClusterFileWriter) {
-        let directories = settings.role?.obstacle == nil ? settings.directories : []
+        let directories =
+            settings.role?.obstacle == nil ? settings.directories.filter { $0.absence == nil } : []
         let file = ClusterFile(directories: directories.map(\.path), logger: context.logger)
         let memory = try file.load()
         let writer = ClusterFileWriter(file, memory)
@@ -190,8 +229,10 @@ struct VolumePart: Sendable {
         push.cancel()
         offsetWidthProbe.cancel()
         recall.cancel()
+        lateDisks?.cancel()
         let wasMember = await leave()
-        if wasMember, settings.preStopSeconds > 0 {
+        // A restart within the process would only be longer for the pause.
+        if wasMember, settings.preStopSeconds > 0, isExiting() {
             Terminal.error(
                 "weed: left the cluster; serving for another \(settings.preStopSeconds) s "
                     + "(-preStopSeconds)"
@@ -222,6 +263,7 @@ extension StoreConfiguration {
                     indexPath: settings.indexDirectory)
                 directory.freeSpaceFloor = floors.count > 1 ? floors[number] : floors.first
                 directory.keepsRoomToVacuum = floors.isEmpty
+                directory.absence = given.absence
                 return directory
             })
         sync = SyncMode(settings.sync)
