@@ -65,6 +65,8 @@ private struct FixedMap: ClusterMap {
     func server(holding directory: DirectoryID) -> ConnectedServer? {
         connectedServers.first { $0.directories[0].id == directory }
     }
+    var replicationFlags: ReplicationFlags { ReplicationFlags() }
+    func hasTakenDefaultUploads(_ id: VolumeID) -> Bool { false }
     func capacity(of server: ServerKey, diskType: String) -> Capacity { Capacity() }
     func disks(of server: ServerKey, diskType: String) -> [DiskRoom] { [] }
     func replicas(of id: VolumeID) -> [ObservedReplica] {

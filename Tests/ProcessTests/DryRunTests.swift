@@ -63,7 +63,8 @@ import Testing
         guard isRunning else { return state }
         let master = try #require(cluster.master.address("master"))
         state["leader"] = try Child.curl([
-            "\(master)/vol/ids", "\(master)/vol/drains", "\(master)/col/rules",
+            "\(master)/vol/ids", "\(master)/vol/replication", "\(master)/vol/drains",
+            "\(master)/col/rules",
         ])
         state["catalog"] = try Child.curl([1, 2].map { "\(master)/vol/replicas?volumeId=\($0)" })
             .matches(of: /"(?:volume|replication|role|node)":[^,]*/).map { $0.output }.joined()
@@ -231,6 +232,7 @@ import Testing
         try preview("volume degrade", "", says: "only for a server with -eachDisk", code: 1)
         try preview("volume decode", "1", says: "nothing would be changed")
         try preview("volume merge", "-yes 1", says: "no file would change")
+        try preview("cluster replication", "001", says: "would be 001")
         try preview("cluster balance", "-now", says: "\(first): holds")
         try preview(
             "drain", "\(second):\(cluster.directory(1))", says: "volume 2: would be moved", code: 1)

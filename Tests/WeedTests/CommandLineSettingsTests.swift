@@ -17,7 +17,7 @@ struct CommandLineSettingsTests {
         #expect(master.directory == "/m")
         #expect(master.ports == (9333, 19_333))
         #expect(master.volumeSizeLimit == 30_720 << 20)
-        #expect(master.defaultReplication == .single)
+        #expect(master.defaultReplication == nil)
         #expect(master.garbageThreshold == 0.3)
         #expect(master.vacuumIntervalSeconds == 840)
         #expect(master.vacuumDelaySeconds == 86_400)

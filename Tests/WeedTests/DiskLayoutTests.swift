@@ -36,6 +36,6 @@ import Testing
         let paths = (1...count).map { "/absent/\($0)" }.joined(separator: ",")
         let master = try configuration("-dir=\(paths) \(flags)").master
         #expect(master.encodeRatio.description == ratio)
-        #expect(master.defaultReplication.copies == 2)
+        #expect(master.defaultReplication == nil && master.impliedReplication?.copies == 2)
     }
 }

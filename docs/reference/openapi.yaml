@@ -1479,6 +1479,38 @@ paths:
         "406": {$ref: "#/components/responses/Refused"}
         "503": {$ref: "#/components/responses/Unavailable"}
 
+  /vol/replication:
+    get:
+      operationId: getReplication
+      tags: [jobs]
+      summary: Show the cluster's default replication
+      x-permission: {master: admin}
+      parameters:
+        - $ref: "#/components/parameters/pretty"
+      responses:
+        "200": {description: The default., content: {application/json: {schema: {$ref: "#/components/schemas/DefaultReplication"}}}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/NeedsAdmin"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+    post:
+      operationId: chooseReplication
+      tags: [jobs]
+      summary: Choose the cluster's default replication
+      description: >-
+        Volumes that have one copy by default get it too, in the background. The choice is refused if it lacks servers, if a master's
+        `-defaultReplication` differs, and until all masters are upgraded.
+      x-permission: {master: admin}
+      parameters:
+        - {name: replication, in: query, required: true, description: Three digits., schema: {$ref: "#/components/schemas/Replication"}}
+        - {name: dryRun, in: query, description: Whether only to report the result., schema: {type: boolean}}
+        - $ref: "#/components/parameters/pretty"
+      responses:
+        "200": {description: The new default., content: {application/json: {schema: {$ref: "#/components/schemas/DefaultReplication"}}}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/NeedsAdmin"}
+        "406": {$ref: "#/components/responses/Refused"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+
   /vol/balance:
     get:
       operationId: getBalance
@@ -1680,7 +1712,7 @@ components:
     replication:
       name: replication
       in: query
-      description: The replication setting. The default comes from the collection's rule, or else from the master's `-defaultReplication`.
+      description: The replication setting. The default comes from the collection's rule, or else is the cluster's.
       schema: {$ref: "#/components/schemas/Replication"}
     ttl:
       name: ttl
@@ -3262,6 +3294,15 @@ components:
       properties:
         volume: {$ref: "#/components/schemas/VolumeId"}
         error: {type: string}
+
+    DefaultReplication:
+      type: object
+      required: [replication, isChosen, volumesToCopy, bytesToCopy]
+      properties:
+        replication: {$ref: "#/components/schemas/Replication"}
+        isChosen: {type: boolean, description: Whether an operator or the leader has chosen it.}
+        volumesToCopy: {type: integer, description: The volumes with one copy that are still to get it.}
+        bytesToCopy: {type: integer, description: Their size.}
 
     BalanceResponse:
       type: object

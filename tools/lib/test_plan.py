@@ -174,6 +174,7 @@ def full() -> list[Step]:
         *process_checks(".build/debug/weed", BUILT, {
             "addresses": "Tests/System/clusters/addresses.py --only shuffle,clone,hung_follower,full_server --rounds 1",
             "rules": "Tests/System/clusters/rules.py --only secure,backup,unplaced",
+            "copies": "Tests/System/clusters/copies.py --only third_machine,one_host,stored_flag,held_upgrade",
             "backup-advice": "Tests/System/backups/backup_advice.py --only lost_volume,unreadable,rolled_back,vacuumed,changed_file,stale_replica,"
                              "forgotten,refilled,damaged_backup,reused_id",
             "backup-reports": "Tests/System/backups/backup_reports.py --only failing,limits,secure",

@@ -57,6 +57,7 @@ struct HeartbeatComposer {
             $0.dataCenter = report.dataCenter
             $0.rack = report.rack
             $0.hostID = report.hostID
+            if let network = report.networkID { $0.networkID = network }
             if let disk = report.ownDisk {
                 $0.diskDevice = disk.device
                 $0.diskHoldsMaster = disk.holdsMaster

@@ -13,7 +13,7 @@ enum ClusterCommand {
         commands: [
             Status.command, VolumeAdmin.Jobs.command.alias(from: "weed"),
             DrainCommand.command.alias(from: "weed"), VolumeAdmin.Balance.command,
-            VolumeAdmin.ForgetServer.command,
+            VolumeAdmin.ForgetServer.command, ClusterReplicationCommand.command,
         ])
 
     /// `weed cluster status`.

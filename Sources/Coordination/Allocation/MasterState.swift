@@ -53,7 +53,7 @@ package struct MasterState: Sendable, Hashable {
     /// Every volume with its replicas; empty until ``MasterCommand/enableCatalog(authority:)``.
     package private(set) var catalog = Catalog()
     /// The format in which commands and snapshots are written.
-    package private(set) var format = StateFormat.oldest
+    package var format: StateFormat { catalog.format }
 
     package init() {}
 
@@ -92,7 +92,7 @@ package struct MasterState: Sendable, Hashable {
         case .changeCatalog(let changes): return changeCatalog(changes)
         case .setDrains(let marks): drains = Set(marks).sorted()
         case .setNote(let note, let bytes): notes[note] = bytes.isEmpty ? nil : bytes
-        case .raiseFormat(let new): format = max(format, new)
+        case .raiseFormat(let new): catalog.raiseFormat(to: new)
         case .setLegacyMembers(let id, let directories): legacyMembership.set(directories, of: id)
         case .expectCopy(let id, let directories): legacyMembership.expect(directories, of: id)
         case .clearUnverifiable:

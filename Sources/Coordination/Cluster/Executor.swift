@@ -251,7 +251,7 @@ package struct Executor: Sendable {
     }
 
     /// Keeps the catalog's list of data directories up to date, including when each was
-    /// disconnected or replaced.
+    /// disconnected or replaced, and with it the default replication, which follows the servers.
     private func updateDirectoryRows() async throws(StepError) {
         let repairDelay = try environment.withState { scheduler, _, _ in
             scheduler.settings.repairDelay
@@ -274,6 +274,7 @@ package struct Executor: Sendable {
             try environment.withState { scheduler, _, _ in scheduler.areMissingShardsLost = areLost
             }
             _ = await environment.commit(catalog.directoryChanges(connected, conditions))
+            try await updateReplicationChoice()
             // Wake early to record a new server, because a later leader waits only for the servers
             // that the catalog lists.
             let pause = Duration.milliseconds(min(200 + catalog.directories.count, 5000))
@@ -282,6 +283,22 @@ package struct Executor: Sendable {
                 return isNew && !conditions.hasHeartbeatBacklog ? true : nil
             }
         }
+    }
+
+    private func updateReplicationChoice() async throws(StepError) {
+        let change = try environment.withState { _, map, conditions in
+            map.replicationChange(conditions)
+        }
+        guard let change, case .replaceChoice(let old, let new) = change,
+            case .success(.applied) = await environment.commit([change])[0]
+        else { return }
+        let cause =
+            new.coversExisting
+            ? "the cluster has three machines and is nearly empty" : "-defaultReplication says so"
+        let former = old.map { " instead of \($0.setting)" } ?? ""
+        environment.log(
+            old == nil ? .info : .warning,
+            "the default replication is now \(new.setting)\(former), because \(cause)")
     }
 
     private func volumesWithMissingShards(in catalog: Catalog) throws(Obstacle) -> [VolumeID] {

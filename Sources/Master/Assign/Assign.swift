@@ -135,13 +135,18 @@ extension MasterShared {
             return .reserved(reason)
         }
         let found: Int?
+        // This spells out `defaultReplication`, whose generic form would copy the catalog.
+        let usual = topology.replicationFlags.setting(beside: topology.catalog.replicationChoice)
         if topology.catalog.rules.isEmpty {
-            found = topology.layouts.find(request.layout.key)
+            found = topology.layouts.find(request.layout.key(under: nil, default: usual))
         } else {
             let (key, bytes, quota, isOverQuota) = topology.collections.withState(
-                of: request.layout.key.collection, topology.catalog.rules
+                of: request.layout.collection, topology.catalog.rules
             ) {
-                (request.layout.key(under: $0.rule), $0.bytes, $0.rule?.quotaBytes, $0.isOverQuota)
+                (
+                    request.layout.key(under: $0.rule, default: usual), $0.bytes,
+                    $0.rule?.quotaBytes, $0.isOverQuota
+                )
             }
             if let quota {
                 if isOverQuota { return .overQuota(bytes: bytes, quota: quota) }
@@ -158,6 +163,11 @@ extension MasterShared {
         let (volume, wantsRoom) = topology.layouts[layout].assign(
             position, count: request.count, bytes: request.fileBytes)
         assigned &+= 1
+        if !topology.singleCopyVolumes.isEmpty, usual.copies == 1, !request.layout.namesReplication,
+            topology.catalog.rules.rule(for: request.layout.collection)?.replication == nil
+        {
+            topology.noteDefaultUpload(to: volume)
+        }
         var others: [AssignTarget] = []
         if request.listsReplicas {
             for server in topology.layouts[layout].slots[position].servers
@@ -305,7 +315,7 @@ extension MasterCore {
             case .notLeading: throw .notLeader(cause: whyNotLeader)
             case .overQuota(let bytes, let quota):
                 throw .overQuota(
-                    collection: request.layout.key.collection, bytes: bytes, quota: quota)
+                    collection: request.layout.collection, bytes: bytes, quota: quota)
             case .notCounted:
                 if try await awaitHeartbeat(after: stateVersion, until: warmDeadline) { continue }
                 // After the last heartbeat, its volumes are still being counted for a moment.
@@ -367,7 +377,7 @@ extension MasterCore {
 
     /// Tells metrics and status that an assign has failed for lack of a volume.
     private func noteRefusal(of request: RequestedLayout) {
-        counters.assignsWithoutVolume.add(request.key.collection)
+        counters.assignsWithoutVolume.add(request.collection)
         shared.withLock { shared in
             let topology = shared.topology
             let now = shared.conditions.now

@@ -32,11 +32,12 @@ struct AssignFallbacks {
     ) -> Bool {
         let name = failed.collection
         let rule = topology.catalog.rules.rule(for: name)
-        let usual = request.layout.key(under: rule)
+        let usual = topology.layout(for: request.layout)
+        let diverted = request.layout.key(under: rule?.diverted, default: usual.replication)
         while let step = remaining.popFirst() {
             switch step {
             case .divert:
-                guard request.layout.key(under: rule?.diverted) != failed,
+                guard diverted != failed,
                     topology.lacksRoom(for: failed, on: request.constraint),
                     topology.collections.divert(name)
                 else { continue }
@@ -55,7 +56,7 @@ struct AssignFallbacks {
             }
             return true
         }
-        for layout in [usual, request.layout.key(under: rule?.diverted)] {
+        for layout in [usual, diverted] {
             topology.failedGrowths.note(layout, now: topology.now)
         }
         return false

@@ -1,10 +1,11 @@
 import Allocation
+import Cluster
 import Model
 
 /// The settings that a request names for its volume, and the one place where defaults are applied.
 package struct RequestedLayout: Sendable {
-    /// The settings that apply without a rule.
-    let key: LayoutKey
+    /// The settings that the request names; `key(under:default:)` fills in the others.
+    private let key: LayoutKey
     /// Which settings the request has left open.
     private var lacks = (replication: false, ttl: false, diskType: false)
 
@@ -13,6 +14,11 @@ package struct RequestedLayout: Sendable {
     /// Whether the collection has a name that a bucket's would have.
     private(set) var hasBucketName = false
 
+    var collection: String { key.collection }
+
+    /// Whether the request names a replication, and does not leave it to a rule or the default.
+    package var namesReplication: Bool { !lacks.replication }
+
     /// Whether the request leaves both the replication and the disk type to the cluster.
     var usesDefaultPlacement: Bool { lacks.replication && lacks.diskType }
 
@@ -20,14 +26,14 @@ package struct RequestedLayout: Sendable {
     init(_ key: LayoutKey) { self.key = key }
 
     /// Creates a request that names nothing.
-    init(defaultReplication: ReplicaPlacement) {
-        key = LayoutKey(replication: defaultReplication)
+    init() {
+        key = LayoutKey()
         lacks = (true, true, true)
     }
 
     /// Creates a request for a bucket's data, to which the TTL of a rule does not apply.
-    init(bucket: BucketName, defaultReplication: ReplicaPlacement) {
-        key = LayoutKey(collection: bucket.dataCollection, replication: defaultReplication)
+    init(bucket: BucketName) {
+        key = LayoutKey(collection: bucket.dataCollection)
         lacks = (true, CollectionKind.bucketData(bucket).expiresByTTL, true)
         isForBucket = true
         hasBucketName = true
@@ -35,8 +41,7 @@ package struct RequestedLayout: Sendable {
 
     /// Parses request parameters, of which the empty ones are left open.
     init(
-        collection: String, replication: String, ttl: String, diskType: String,
-        defaultReplication: ReplicaPlacement
+        collection: String, replication: String, ttl: String, diskType: String
     ) throws(ParameterError) {
         guard VolumeName.isCreatable(collection: collection) else {
             throw ParameterError(
@@ -47,8 +52,7 @@ package struct RequestedLayout: Sendable {
         do {
             key = LayoutKey(
                 collection: collection,
-                replication: replication.isEmpty
-                    ? defaultReplication : try ReplicaPlacement(parsing: replication),
+                replication: try ReplicaPlacement(parsing: replication),
                 ttl: try TimeToLive(parsing: ttl), diskType: diskType)
         } catch {
             throw ParameterError(description: "\(error)")
@@ -57,12 +61,12 @@ package struct RequestedLayout: Sendable {
         hasBucketName = CollectionKind(collection) != .files
     }
 
-    /// Returns the settings under the collection's rule.
+    /// Returns the settings under the collection's rule, and the cluster's default replication.
     @inline(__always)
-    func key(under rule: CollectionRule?) -> LayoutKey {
-        guard let rule else { return key }
+    func key(under rule: CollectionRule?, default replication: ReplicaPlacement) -> LayoutKey {
         var key = key
-        if lacks.replication, let replication = rule.replication { key.replication = replication }
+        if lacks.replication { key.replication = rule?.replication ?? replication }
+        guard let rule else { return key }
         if lacks.ttl, let ttl = rule.ttl { key.ttl = ttl }
         if lacks.diskType, let diskType = rule.diskType { key.diskType = diskType }
         return key
@@ -70,8 +74,14 @@ package struct RequestedLayout: Sendable {
 }
 
 extension Topology {
+    /// Returns the settings that a request gets under its collection's rule.
+    func layout(for request: RequestedLayout) -> LayoutKey {
+        request.key(under: catalog.rules.rule(for: request.collection), default: defaultReplication)
+    }
+
     /// Returns the settings that an assign gets now, which differ while its uploads are diverted.
     func uploadLayout(for request: RequestedLayout) -> LayoutKey {
-        request.key(under: collections.uploadRule(for: request.key.collection, catalog.rules))
+        let rule = collections.uploadRule(for: request.collection, catalog.rules)
+        return request.key(under: rule, default: defaultReplication)
     }
 }

@@ -1,6 +1,6 @@
 import Allocation
 import Cluster
-package import Model
+import Model
 package import Pages
 
 /// Finds default settings for which the servers cannot place a volume, so that status warns before
@@ -8,16 +8,13 @@ package import Pages
 package struct UnplacedDefaults {
     static let remedy =
         "Start or add volume servers with a suitable `-disk`, `-rack` and `-dataCenter`. "
-        + "Or change the defaults, in the collection's rule or the masters' `-defaultReplication`."
+        + "Or change the defaults, in the collection's rule, the masters' `-defaultReplication`, "
+        + "or with `weed cluster replication`."
 
     let topology: Topology
-    /// The masters' `-defaultReplication`.
-    let replication: ReplicaPlacement
+    private var replication: ReplicaPlacement { topology.defaultReplication }
 
-    package init(topology: Topology, replication: ReplicaPlacement) {
-        self.topology = topology
-        self.replication = replication
-    }
+    package init(topology: Topology) { self.topology = topology }
 
     package var issues: [HealthIssue] {
         // A cluster without volume servers has an issue of its own.

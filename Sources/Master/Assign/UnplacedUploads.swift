@@ -17,7 +17,7 @@ package struct UnplacedUploads: Sendable {
     /// Notes an assign that has found no volume.
     mutating func note(_ request: RequestedLayout, in topology: Topology, now: Duration) {
         guard request.usesDefaultPlacement, Self.reason(request, topology) != nil else { return }
-        failures.removeAll { $0.request.key.collection.isExactly(request.key.collection) }
+        failures.removeAll { $0.request.collection.isExactly(request.collection) }
         failures = failures.suffix(Self.limit - 1) + [(request, now)]
     }
 
@@ -35,8 +35,8 @@ package struct UnplacedUploads: Sendable {
     }
 
     private static func reason(_ request: RequestedLayout, _ topology: Topology) -> String? {
-        let name = request.key.collection
-        let key = request.key(under: topology.catalog.rules.rule(for: name))
+        let name = request.collection
+        let key = topology.layout(for: request)
         return topology.lackOfServers(for: key.replication, diskType: key.diskType).map {
             (name.isEmpty ? "the default collection" : "collection \(name.shellWord)") + ": \($0)"
         }

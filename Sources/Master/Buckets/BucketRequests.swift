@@ -80,7 +80,7 @@ struct BucketRequests {
             return LeaderReply()
         case (.assign, let bucket?): return try await assign(request, in: bucket)
         case (.describe, let bucket?):
-            let layout = core.layout(for: dataLayout(of: bucket))
+            let layout = core.layout(for: RequestedLayout(bucket: bucket))
             return try read { directory in
                 var reply = try directory.describe(bucket, names: request.volume)
                 let room = UndoRoom(
@@ -122,14 +122,10 @@ struct BucketRequests {
         try await body()
     }
 
-    private func dataLayout(of bucket: BucketName) -> RequestedLayout {
-        RequestedLayout(bucket: bucket, defaultReplication: core.configuration.defaultReplication)
-    }
-
     /// Returns the best plan for a names volume that the servers allow.
     func planForNames(of bucket: BucketName) -> GrowthPlan {
         let plans = BucketDirectory(topology: core.topology, isWarmingUp: false)
-            .plans(forNames: bucket, beside: core.layout(for: dataLayout(of: bucket)))
+            .plans(forNames: bucket, beside: core.layout(for: RequestedLayout(bucket: bucket)))
         // The last plan asks for the least, so its failure explains the most.
         return plans.first { (try? core.previewPlacement($0)) != nil } ?? plans[plans.count - 1]
     }
@@ -197,7 +193,8 @@ struct BucketRequests {
     private func assign(_ request: LeaderRequest, in bucket: BucketName) async throws -> LeaderReply
     {
         _ = try read { try $0.find(bucket, expected: request.volume) }
-        var assign = AssignRequest(count: max(1, request.count), layout: dataLayout(of: bucket))
+        var assign = AssignRequest(
+            count: max(1, request.count), layout: RequestedLayout(bucket: bucket))
         assign.fileBytes = request.bytes
         assign.listsReplicas = true
         do {
@@ -223,7 +220,7 @@ struct BucketRequests {
 extension MasterShared {
     /// Returns why a request gets no ids in its collection, which is a bucket's or is none.
     func bucketRefusal(of layout: RequestedLayout) -> String? {
-        let collection = layout.key.collection
+        let collection = layout.collection
         let owner = topology.catalog.buckets.owner(of: collection)
         guard layout.isForBucket else {
             return owner.map { "collection \(collection) takes no files: \($0.refusal)" }

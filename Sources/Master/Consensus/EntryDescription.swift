@@ -79,6 +79,9 @@ package struct EntryDescription {
             return "rule \(rule.name.text): \(rule.flags.isEmpty ? "removed" : rule.flags)"
         case .replaceSite(_, with: let site):
             return "this site's role in a mirror: \(site.state.role)"
+        case .replaceChoice(_, with: let choice):
+            return "default replication \(choice.setting)"
+                + (choice.coversExisting ? ", also for volumes with one copy" : "")
         }
     }
 

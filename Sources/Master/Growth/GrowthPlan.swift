@@ -21,11 +21,13 @@ package struct GrowthPlan: Sendable {
     var id: VolumeID?
     /// The setting that chooses the servers; see ``ReducedPlacement``.
     var placement: ReplicaPlacement
+    /// Whether a client has named the replication; see ``VolumeRow/keepsOneCopy``.
+    var isReplicationNamed: Bool
 
     package init(
         layout: LayoutKey, constraint: PlacementConstraint = PlacementConstraint(), volumes: Int,
         preallocate: UInt64 = 0, bytes: UInt64 = 0, excluded: Set<String> = [],
-        sparesFullDisks: Bool = false
+        sparesFullDisks: Bool = false, isReplicationNamed: Bool = false
     ) {
         self.layout = layout
         placement = layout.replication
@@ -35,6 +37,7 @@ package struct GrowthPlan: Sendable {
         self.bytes = bytes
         self.excluded = excluded
         self.sparesFullDisks = sparesFullDisks
+        self.isReplicationNamed = isReplicationNamed
     }
 }
 
@@ -211,7 +214,8 @@ extension MasterShared {
         var plan = GrowthPlan(
             layout: layout, constraint: request.constraint,
             volumes: volumeCount(for: layout, asked: request.volumes),
-            preallocate: request.preallocate, sparesFullDisks: request.sparesFullDisks)
+            preallocate: request.preallocate, sparesFullDisks: request.sparesFullDisks,
+            isReplicationNamed: request.layout.namesReplication)
         plan.placement = topology.placement(of: layout)
         return plan
     }
@@ -220,6 +224,9 @@ extension MasterShared {
     mutating func growthPlan(aheadFor layout: LayoutKey, count: Int) -> GrowthPlan {
         var plan = GrowthPlan(
             layout: layout, volumes: volumeCount(for: layout, asked: count), sparesFullDisks: true)
+        // No request is at hand, so the new volumes are for the same clients as their siblings.
+        let siblings = topology.layouts.find(layout).map { topology.layouts[$0].volumes } ?? []
+        plan.isReplicationNamed = siblings.contains { topology.singleCopyVolumes[$0] == false }
         plan.placement = topology.placement(of: layout)
         return plan
     }

@@ -148,7 +148,8 @@ package struct VolumeCreator: Sendable {
             id: id, collection: layout.collection, replication: layout.replication,
             ttl: layout.ttl, diskType: layout.diskType)
         let request = JobRequest.create(
-            info, on: volume.servers, preallocate: plan.preallocate, timeout: limit)
+            info, on: volume.servers, preallocate: plan.preallocate, timeout: limit,
+            isNamed: plan.isReplicationNamed)
         let job: Job
         do {
             job = try await executor.perform(request, for: id, queueTimeout: limit)

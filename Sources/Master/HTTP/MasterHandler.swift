@@ -13,14 +13,12 @@ struct MasterHandler: RequestHandler {
     let clients: MasterClients
     private let admin: any MasterAdminHandler
     /// The precomputed request for an assign without parameters.
-    let plainAssign: AssignRequest
+    let plainAssign = AssignRequest(layout: RequestedLayout())
 
     init(core: MasterCore, clients: MasterClients, admin: any MasterAdminHandler.Type) {
         self.admin = admin.init(core: core, client: clients.leader)
         self.core = core
         self.clients = clients
-        plainAssign = AssignRequest(
-            layout: RequestedLayout(defaultReplication: core.configuration.defaultReplication))
     }
 
     func handle(_ request: HTTPRequest, _ exchange: Exchange) {
@@ -105,7 +103,7 @@ struct MasterHandler: RequestHandler {
             .replicas, .move, .moveStop, .moves, .drain, .drainStop, .drains, .balance, .job,
             .jobStop, .jobs,
             .forgetServer, .volumeAccept, .ids, .placement, .plan, .rule, .rules, .backup,
-            .forgetBackup:
+            .forgetBackup, .replication:
             withParameters(request, exchange) { parameters in
                 logChange(route, parameters, request, exchange)
                 admin.administer(route, parameters, request, exchange)
@@ -183,7 +181,7 @@ struct MasterHandler: RequestHandler {
             let assignRequest: AssignRequest
             let limits: UploadLimits?
             do throws(ParameterError) {
-                assignRequest = try parameters.assignRequest(core.configuration)
+                assignRequest = try parameters.assignRequest()
                 limits = try UploadLimits(
                     parameters, count: assignRequest.count, keys: core.policy.writeTokens)
             } catch {

@@ -158,9 +158,8 @@ extension Parameters {
     /// The maximum `writableVolumeCount` of an assign.
     static let volumesLimit = 100
 
-    func assignRequest(_ configuration: MasterConfiguration) throws(ParameterError) -> AssignRequest
-    {
-        var request = AssignRequest(layout: try layout(configuration))
+    func assignRequest() throws(ParameterError) -> AssignRequest {
+        var request = AssignRequest(layout: try layout())
         request.count = try count()
         request.constraint = constraint
         request.volumes = min(Int(self["writableVolumeCount"]) ?? 0, Parameters.volumesLimit)
@@ -171,12 +170,12 @@ extension Parameters {
     }
 
     /// Parses the collection, replication, TTL and disk type.
-    package func layout(_ configuration: MasterConfiguration) throws(ParameterError)
+    package func layout() throws(ParameterError)
         -> RequestedLayout
     {
         try RequestedLayout(
             collection: self["collection"], replication: self["replication"], ttl: self["ttl"],
-            diskType: self["disk"], defaultReplication: configuration.defaultReplication)
+            diskType: self["disk"])
     }
 
     package var constraint: PlacementConstraint {

@@ -12,6 +12,8 @@ package enum Route: Sendable, Hashable, CaseIterable {
     case job, jobStop, jobs, replicas, forgetServer
     case ids, placement, plan, backup, forgetBackup
     case collectionDelete, collectionInfo, rule, rules
+    /// Shows or chooses the default replication.
+    case replication
     case submit, delete
     /// The requests of S3 gateways.
     case bucket
@@ -45,7 +47,7 @@ package enum Route: Sendable, Hashable, CaseIterable {
             .volumeAccept, .collectionDelete, .collectionInfo, .submit, .delete, .file, .page,
             .move, .moveStop, .moves, .drain, .drainStop, .drains, .balance, .job, .jobStop, .jobs,
             .replicas, .forgetServer, .ids, .placement, .plan, .volumePage, .filePage, .bucketPage,
-            .rule,
+            .rule, .replication,
             .rules, .clusterReport, .backup, .forgetBackup, .bucket:
             .leader
         case .clusterStatus, .clusterHealth, .health, .ready, .ownPage, .favicon,
@@ -85,7 +87,7 @@ package enum Route: Sendable, Hashable, CaseIterable {
         case .delete, .bucket: .files
         case .volumeGrow, .volumeVacuum, .volumeAccept, .collectionDelete: .cluster
         case .move, .moveStop, .drain, .drainStop, .balance, .job, .jobStop, .forgetServer, .ids,
-            .rule, .backup, .forgetBackup:
+            .rule, .replication, .backup, .forgetBackup:
             .clusterUnlessReading
         case .lookup, .status, .volumeStatus, .volumeLookup, .collectionInfo, .moves, .drains,
             .directories, .jobs, .replicas, .placement, .plan, .filePage, .bucketPage, .rules,
@@ -101,7 +103,8 @@ package enum Route: Sendable, Hashable, CaseIterable {
         switch effect {
         case .nothing, .oneFile, .files: false
         case .cluster: true
-        case .clusterUnlessReading: !isReading && !([.job, .rule].contains(self) && isDryRun())
+        case .clusterUnlessReading:
+            !isReading && !([.job, .rule, .replication].contains(self) && isDryRun())
         }
     }
 
@@ -121,7 +124,7 @@ package enum Route: Sendable, Hashable, CaseIterable {
             .volumeAccept, .collectionDelete, .collectionInfo, .submit, .delete, .move, .moveStop,
             .moves, .drain, .drainStop, .drains, .balance, .directories, .job, .jobStop, .jobs,
             .replicas, .forgetServer, .ids, .placement, .plan, .filePage, .bucketPage, .rule,
-            .rules, .backup,
+            .rules, .replication, .backup,
             .forgetBackup, .bucket:
             .admin
         case .clusterStatus, .clusterReport, .clusterHealth, .health, .ready, .page, .ownPage,
@@ -161,7 +164,8 @@ package enum Route: Sendable, Hashable, CaseIterable {
         ("/vol/job", .job), ("/vol/job/stop", .jobStop), ("/vol/jobs", .jobs),
         ("/vol/replicas", .replicas), ("/vol/server/forget", .forgetServer),
         ("/vol/ids", .ids), ("/vol/placement", .placement), ("/vol/plan", .plan),
-        ("/vol/backup", .backup), ("/vol/backup/forget", .forgetBackup),
+        ("/vol/replication", .replication), ("/vol/backup", .backup),
+        ("/vol/backup/forget", .forgetBackup),
         ("/col/delete", .collectionDelete), ("/collection/info", .collectionInfo),
         ("/col/rule", .rule), ("/col/rules", .rules), ("/bucket", .bucket),
         ("/submit", .submit), ("/delete", .delete), ("/cluster/status", .clusterStatus),

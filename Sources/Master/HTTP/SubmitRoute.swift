@@ -55,7 +55,7 @@ extension MasterHandler {
                 throw ParameterError(
                     description: "strconv.ParseUint: parsing \"\(count)\": invalid syntax")
             }
-            assignRequest = try parameters.assignRequest(core.configuration)
+            assignRequest = try parameters.assignRequest()
         } catch {
             return Reply.error(400, error.description, pretty: pretty).send(request, exchange)
         }

@@ -34,6 +34,8 @@ struct ServerIdentity: Sendable, Hashable {
     var rack = ""
     /// The name of the server's machine; empty if its address names it.
     var hostID = ""
+    /// See ``ServerReport/networkID``; `nil` if the server's release reports none.
+    var networkID: String?
     var ownDisk: OwnDisk?
     var hasObjectStore = false
     /// The persistent ids of the usable data directories; empty if not reported.
@@ -211,6 +213,7 @@ extension Topology {
                 ("id", server.id), ("address", server.url), ("public address", server.publicURL),
                 ("data center", server.dataCenter), ("rack", server.rack),
                 ("host id", server.hostID), ("device", server.ownDisk?.device ?? ""),
+                ("network id", server.networkID ?? ""),
             ] + server.disks.prefix(Topology.directoryLimit).map { ("directory id", $0) }
         for (field, text) in names where text.utf8.count > Topology.nameBytes {
             throw .tooLong(

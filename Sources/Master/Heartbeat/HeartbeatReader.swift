@@ -134,6 +134,7 @@ struct HeartbeatReader {
         identity.dataCenter = message.dataCenter
         identity.rack = message.rack
         identity.hostID = message.hostID
+        if message.hasNetworkID { identity.networkID = message.networkID }
         if message.hasDiskDevice {
             identity.ownDisk = OwnDisk(
                 device: message.diskDevice, holdsMaster: message.diskHoldsMaster)

@@ -1,5 +1,6 @@
+import Cluster
 import Log
-import Model
+package import Model
 import PeerCalls
 import Platform
 import RPC
@@ -27,6 +28,8 @@ package final class FollowerPoll: Sendable {
         var clockLead: Int64 = 0
         /// Whether it says that it is the leader.
         var isLeader = false
+        /// Its `-defaultReplication`.
+        package internal(set) var givenReplication: ReplicaPlacement?
     }
 
     private let latest = Mutex<[NodeID: Report]>([:])
@@ -34,6 +37,21 @@ package final class FollowerPoll: Sendable {
     /// The last report of each follower, sorted by address.
     package var reports: [Report] {
         latest.withLock { $0.values.sorted { $0.address < $1.address } }
+    }
+
+    /// Returns what the flags of the leader and its followers say about the default replication.
+    func replicationFlags(beside leader: MasterConfiguration, _ status: ConsensusStatus)
+        -> ReplicationFlags
+    {
+        let followers = status.membership.members.filter { $0.id != status.node }
+        let reports = latest.withLock { latest in followers.compactMap { latest[$0.id] } }
+        let strongest = reports.compactMap(\.givenReplication).max {
+            ($0.copies, $0.stored) < ($1.copies, $1.stored)
+        }
+        var flags = leader.replicationFlags
+        flags.ofFollowers = strongest
+        flags.areComplete = reports.count == followers.count
+        return flags
     }
 
     /// Polls while `core` leads, and hands over if volume servers reach only the followers.
@@ -53,6 +71,10 @@ package final class FollowerPoll: Sendable {
             let leader = followers.first { isDisabled && answers[$0.id]?.isLeader == true }
             if core.masters.setPolledLeader(leader) { core.handleRaftStatus() }
             guard core.isLeading else { continue }
+            core.change {
+                $0.topology.replicationFlags = replicationFlags(
+                    beside: core.configuration, core.raftStatus)
+            }
             let voters = answers.filter { status.membership.isVoter($0.key) }
             let successor = isolation.successor(
                 own: core.serverContacts.load(ordering: .relaxed),
@@ -110,7 +132,9 @@ package final class FollowerPoll: Sendable {
                 directoryProblem: $0.directoryProblem.isEmpty ? nil : $0.directoryProblem,
                 serverContacts: $0.serverContacts,
                 clockLead: abs(lead) > ClockTrust.tolerance ? lead : 0,
-                isLeader: PeerAddress($0.leader)?.http == follower.http)
+                isLeader: PeerAddress($0.leader)?.http == follower.http,
+                givenReplication: $0.givenReplication.isEmpty
+                    ? nil : try? ReplicaPlacement(parsing: $0.givenReplication))
         }
     }
 }

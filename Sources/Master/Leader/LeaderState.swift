@@ -88,6 +88,7 @@ extension MasterShared {
             state.maxVolumeID > 0 || isSuccessor || !topology.previousLocations.isEmpty
         topology.reset(to: state, at: .now)
         topology.allowsFewerReplicas = !configuration.requiresAllReplicas
+        topology.replicationFlags = configuration.replicationFlags
         topology.advance(to: WallClock.seconds)
         let awaited =
             state.maxVolumeID == 0
@@ -141,7 +142,10 @@ extension MasterConfiguration {
         settings.auditInterval = interval(auditIntervalSeconds)
         settings.encodeAfter = interval(encodeAfterSeconds)
         settings.encodeRatio = encodeRatio
-        settings.defaultReplication = defaultReplication
         return settings
+    }
+
+    var replicationFlags: ReplicationFlags {
+        ReplicationFlags(given: defaultReplication, implied: impliedReplication)
     }
 }

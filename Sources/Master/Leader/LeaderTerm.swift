@@ -48,6 +48,10 @@ extension MasterCore {
                 shared.leader?.task = Task { await self.lead(term) }
                 begun = term
             }
+            if shared.leader != nil {
+                shared.topology.replicationFlags = followers.replicationFlags(
+                    beside: configuration, raftStatus)
+            }
             leading.store(shared.leader != nil, ordering: .relaxed)
             masters.update(raftStatus, isOwn: shared.leader != nil)
             return (begun, ended, begun != nil && shared.leader?.keys.startRefill() == true)

@@ -128,6 +128,9 @@ extension MasterCore {
                     metadata: ["level": "\(StateFormat.newest.rawValue)"])
             }
         }
+        change {
+            if $0.leader != nil { $0.topology.catalog.raiseFormat(to: consensus.state.format) }
+        }
     }
 
     /// Enables the catalog, and retries until that is committed or the task is cancelled.

@@ -153,10 +153,10 @@ extension MasterRPC {
         request: MasterPb_VolumeGrowRequest, context: ServerContext
     ) async throws -> MasterPb_VolumeGrowResponse {
         try core.requireLeadership()
-        let layout = core.layout(
-            for: try core.layout(
-                collection: request.collection, replication: request.replication, ttl: request.ttl,
-                diskType: request.diskType))
+        let requested = try core.layout(
+            collection: request.collection, replication: request.replication, ttl: request.ttl,
+            diskType: request.diskType)
+        let layout = core.layout(for: requested)
         let count =
             request.writableVolumeCount > 0
             ? Int(request.writableVolumeCount)
@@ -171,7 +171,7 @@ extension MasterRPC {
                 layout: layout,
                 constraint: PlacementConstraint(
                     dataCenter: request.dataCenter, rack: request.rack, node: request.dataNode),
-                volumes: count)
+                volumes: count, isReplicationNamed: requested.namesReplication)
         ) {}
         if let failure = report.failure { throw RPCError(code: .unknown, message: failure) }
         return .init()

@@ -56,7 +56,8 @@ struct MasterRPC: RPCService {
             let gateway = core.configuration.metricsGateway
             $0.metricsAddress = gateway?.url ?? ""
             $0.metricsIntervalSeconds = UInt32(gateway?.intervalSeconds ?? 15)
-            let replication = core.configuration.defaultReplication
+            $0.givenReplication = core.configuration.defaultReplication?.description ?? ""
+            let replication = core.defaultReplication
             $0.defaultReplication = replication == .single ? "" : replication.description
             $0.leader = core.masters.shownLeader?.long ?? ""
             $0.volumeSizeLimitMB = UInt32(clamping: core.configuration.volumeSizeLimitMB)
@@ -289,8 +290,7 @@ extension MasterCore {
     ) throws -> RequestedLayout {
         do throws(ParameterError) {
             return try RequestedLayout(
-                collection: collection, replication: replication, ttl: ttl, diskType: diskType,
-                defaultReplication: configuration.defaultReplication)
+                collection: collection, replication: replication, ttl: ttl, diskType: diskType)
         } catch {
             throw RPCError(code: .unknown, message: error.description)
         }

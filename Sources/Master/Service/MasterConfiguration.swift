@@ -32,8 +32,10 @@ public struct MasterConfiguration: Sendable {
     public var directory: String
     /// The size in MiB at which a volume stops accepting new files.
     public var volumeSizeLimitMB: UInt64 = 30 << 10
-    /// The replication setting for requests that specify none.
-    public var defaultReplication = ReplicaPlacement.single
+    /// The replication setting for requests that specify none; `nil` leaves it to the cluster.
+    public var defaultReplication: ReplicaPlacement?
+    /// The setting that applies while the cluster has chosen none, if the disks imply one.
+    public var impliedReplication: ReplicaPlacement?
     /// The garbage ratio, from 0 to 1, at which a volume is vacuumed.
     public var garbageThreshold = 0.3
     /// Seconds between garbage checks; 0 disables them.

@@ -102,8 +102,13 @@ extension MasterCore {
 
     /// Returns the settings that a request gets under its rule.
     package func layout(for request: RequestedLayout) -> LayoutKey {
-        request.key(
-            under: shared.withLock { $0.topology.catalog.rules.rule(for: request.key.collection) })
+        shared.withLock { $0.topology.layout(for: request) }
+    }
+
+    /// The setting of new volumes without a rule, as far as this master knows.
+    package var defaultReplication: ReplicaPlacement {
+        shared.withLock { $0.leader == nil ? nil : $0.topology.defaultReplication }
+            ?? configuration.replicationFlags.setting(beside: newestCatalog.replicationChoice)
     }
 
     /// Commits a largest volume id of at least `id`, in steps of the size that one command allows.
@@ -136,21 +141,25 @@ extension MasterCore {
     package func commit(_ new: CollectionRule, replacing old: CollectionRule) async throws(Refusal)
         -> Bool
     {
+        guard try await commit(.replaceRule(old, with: new)) else { return false }
+        logger.info(
+            "the rule of a collection was changed",
+            metadata: [
+                "collection": "\(new.name.text)", "from": "\(old.flags)", "to": "\(new.flags)",
+            ])
+        return true
+    }
+
+    /// Commits a change of the catalog, and returns whether it was applied.
+    package func commit(_ change: CatalogChange) async throws(Refusal) -> Bool {
         guard let environment = shared.withLock({ $0.leader?.environment }) else {
             throw .lostLeadership
         }
-        switch await environment.commit([.replaceRule(old, with: new)])[0] {
+        switch await environment.commit([change])[0] {
         case .failure(let error):
             throw Refusal(
                 error.kind == .refused ? 406 : 503, error.description, cause: CauseName(error.kind))
-        case .success(.conflict), .success(.full): return false
-        case .success(.applied):
-            logger.info(
-                "the rule of a collection was changed",
-                metadata: [
-                    "collection": "\(new.name.text)", "from": "\(old.flags)", "to": "\(new.flags)",
-                ])
-            return true
+        case .success(let outcome): return outcome == .applied
         }
     }
 }

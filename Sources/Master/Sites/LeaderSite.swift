@@ -28,7 +28,7 @@ struct LeaderSite: SiteResources {
         guard let environment = core.shared.withLock({ $0.leader?.environment }) else {
             throw .leadershipLost
         }
-        return Reception(environment, defaultReplication: core.configuration.defaultReplication)
+        return Reception(environment, defaultReplication: core.defaultReplication)
     }
 
     /// Adopts the role in a volume server's heartbeat if it is newer.
@@ -55,7 +55,7 @@ struct LeaderSite: SiteResources {
 
     var masters: [PeerAddress] { core.masters.masterAddresses(of: core.raftStatus) }
 
-    var defaultReplication: ReplicaPlacement { core.configuration.defaultReplication }
+    var defaultReplication: ReplicaPlacement { core.defaultReplication }
 
     var note: SiteNote {
         let state = core.consensus.state
@@ -96,8 +96,7 @@ struct LeaderSite: SiteResources {
         let request: RequestedLayout
         do {
             request = try RequestedLayout(
-                collection: entry.collection, replication: "", ttl: "", diskType: "",
-                defaultReplication: core.configuration.defaultReplication)
+                collection: entry.collection, replication: "", ttl: "", diskType: "")
         } catch {
             throw StepError(.failed, error.description)
         }

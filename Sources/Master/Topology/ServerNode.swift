@@ -13,6 +13,7 @@ package struct ServerNode: ProtocolPeer {
     package private(set) var dataCenter: String
     package private(set) var rack: String
     private var hostID = ""
+    private var networkID: String?
     package private(set) var ownDisk: OwnDisk?
     private var hasObjectStore = false
     /// The persistent ids of the usable data directories.
@@ -167,7 +168,8 @@ package struct ServerNode: ProtocolPeer {
         let hasNewAbilities =
             level != heartbeat.level || hasObjectStore != server.hasObjectStore
             || ownDisk != server.ownDisk
-        if changed || hasNewDisks || hasNewAbilities || hostID != server.hostID {
+        let hasNewMachine = hostID != server.hostID || networkID != server.networkID
+        if changed || hasNewDisks || hasNewAbilities || hasNewMachine {
             areFactsStale = true
         }
         level = heartbeat.level
@@ -176,6 +178,7 @@ package struct ServerNode: ProtocolPeer {
         directories = server.directories
         disks = server.disks
         hostID = server.hostID
+        networkID = server.networkID
         ownDisk = server.ownDisk
         hasObjectStore = server.hasObjectStore
         // Heartbeats with another cluster's id were already rejected.
@@ -241,6 +244,7 @@ package struct ServerNode: ProtocolPeer {
             key: key, id: id, address: location.address.expecting(directories: disks),
             publicURL: publicURL,
             location: Location(dataCenter: dataCenter, rack: rack), host: hostID,
+            networkID: networkID,
             directories: disks.isEmpty ? [(id, "")] : usable,
             diskTypes: maxVolumes.keys.sorted(), level: level,
             isSilent: isSilent, peerFailures: condition.peerFailures,

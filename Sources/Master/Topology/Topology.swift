@@ -17,6 +17,9 @@ package struct Topology {
     package internal(set) var legacyMembership = LegacyMembership()
     /// The marks of the servers and directories that are being drained.
     package internal(set) var drains: [DirectoryID] = []
+    package internal(set) var replicationFlags = ReplicationFlags()
+    /// The ``volumes`` that keep one copy on request, each with ``hasTakenDefaultUploads(_:)``.
+    var singleCopyVolumes = VolumeTable<Bool>()
 
     package private(set) var servers = ServerTable()
     /// The servers that are not shutting down, sorted by key.
@@ -411,6 +414,8 @@ extension Topology: ClusterMap {
     package func mayAddSlots(on server: ServerKey, diskType: String) -> Bool {
         servers[server].map { UsableSpace.mayAddSlots($0, diskType) } ?? false
     }
+
+    package func hasTakenDefaultUploads(_ id: VolumeID) -> Bool { singleCopyVolumes[id] == true }
 
     package var lacksRoomForUploads: Bool { !failedGrowths.subjects(now: now).isEmpty }
 

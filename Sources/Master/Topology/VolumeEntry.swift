@@ -33,7 +33,7 @@ extension CatalogChange {
         switch self {
         case .put(let row): row.id
         case .drop(let id, _): id
-        case .putDirectory, .dropDirectory, .replaceRule, .replaceSite: nil
+        case .putDirectory, .dropDirectory, .replaceRule, .replaceSite, .replaceChoice: nil
         }
     }
 }
@@ -48,6 +48,16 @@ extension Topology {
             for id in catalog.buckets[bucket].names.sorted() where id < row.id { dirty.append(id) }
         }
         for case .replaceRule(let old, let new) in changes { noteChange(from: old, to: new) }
+        for case .replaceChoice(_, let new) in changes where new.coversExisting {
+            dirty += layouts.filter { $0.key.replication.copies == 1 }.flatMap(\.volumes).sorted()
+        }
+    }
+
+    /// Notes that a volume was assigned a file which relies on the default replication.
+    mutating func noteDefaultUpload(to id: VolumeID) {
+        guard singleCopyVolumes[id] == false else { return }
+        singleCopyVolumes[id] = true
+        dirty.append(id)
     }
 
     /// Recomputes the entries of volumes, and queues the volumes for a check by the scheduler.
@@ -82,7 +92,11 @@ extension Topology {
             layouts.remove(id, from: old.layout)
             volumes[id] = nil
             encodedVolumes[id] = nil
+            singleCopyVolumes[id] = nil
             return announce(id, from: old.lookup, to: ServerList())
+        }
+        if set.row.keepsOneCopy != (singleCopyVolumes[id] != nil) {
+            singleCopyVolumes[id] = set.row.keepsOneCopy ? false : nil
         }
         var key = LayoutKey(first.info)
         key.replication = set.row.layoutReplication

@@ -138,6 +138,7 @@ extension VolumeService {
         report.openingVolumes = opening
         report.diskSpace = diskSpace(statuses, closed: closed)
         report.hostID = configuration.hostID
+        report.networkID = NetworkIdentity.current
         report.ownDisk = configuration.ownDisk
         report.rooms = rooms(statuses, closed: closed)
         report.hasObjectStore = configuration.objectStore?.isConfigured == true

@@ -12,7 +12,7 @@ import Testing
 @Suite("The formats of the masters' state") struct StateFormatTests {
     private typealias VolumeRow = Allocation.VolumeRow
 
-    /// A row in which no field has its default value.
+    /// A row in which no field has its default value, apart from that of ``choices``.
     private static func volume() throws -> VolumeRow {
         var row = VolumeRow(
             id: 300, collection: "photos", replication: try .init(parsing: "010"),
@@ -88,6 +88,41 @@ import Testing
         for (index, command) in try Self.commands().enumerated().suffix(3) {
             #expect(try MasterCommand(decoding: Self.fixture("entry-\(index)")) == command)
         }
+    }
+
+    /// Stores a default replication twice, and a volume that keeps one copy.
+    private static var choices: MasterCommand {
+        let first = ReplicationChoice(ReplicaPlacement(stored: 1), coversExisting: false)
+        let second = ReplicationChoice(ReplicaPlacement(stored: 20), coversExisting: true)
+        var row = VolumeRow(id: 3, stage: .deleted, mode: .single)
+        row.keepsOneCopy = true
+        return .changeCatalog([
+            .replaceChoice(nil, with: first), .replaceChoice(first, with: second), .put(row),
+        ])
+    }
+
+    @Test func theFixtureOfChoicesIsReadAndWrittenAndOutlastsARecovery() throws {
+        var state = MasterState()
+        for command in [.enableCatalog(authority: 7), .raiseFormat(.numbered), Self.choices] {
+            _ = state.apply(command)
+        }
+        let head = try Self.fixture("choices-state")
+        let pages: [UInt64: [UInt8]] = [0: try Self.fixture("choices-page-0")]
+        #expect(try MasterCommand(decoding: Self.fixture("choices-entry")) == Self.choices)
+        #expect(try state.encode(Self.choices) == Self.fixture("choices-entry"))
+        #expect(state.encoded == head && state.pages == pages)
+        var restored = try MasterState(decoding: head, pages: pages)
+        #expect(restored == state && restored.catalog[3]?.keepsOneCopy == true)
+        _ = restored.apply(.clearUnverifiable)
+        _ = restored.apply(.enableCatalog(authority: 8))
+        #expect(restored.catalog.replicationChoice?.setting.description == "020")
+    }
+
+    @Test func theOldFormatHoldsNoChoices() throws {
+        var state = MasterState()
+        _ = state.apply(.enableCatalog(authority: 7))
+        #expect(state.apply(Self.choices) == .catalogChanged([.conflict, .conflict, .applied]))
+        #expect(try MasterState(decoding: state.encoded, pages: state.pages) == state)
     }
 
     @Test(arguments: StateFormat.allCases) func everyFieldSurvives(_ format: StateFormat) throws {

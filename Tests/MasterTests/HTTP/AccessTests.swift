@@ -88,7 +88,7 @@ extension MasterConfiguration {
             "/vol/directories", "/vol/jobs", "/vol/replicas", "/vol/placement", "/vol/plan",
             "/collection/info", "/col/rules",
         ])
-        let readByGET: Set = ["/vol/balance", "/vol/ids"]
+        let readByGET: Set = ["/vol/balance", "/vol/ids", "/vol/replication"]
         let pages = [[("Origin", "http://127.0.0.1:8333")], [("Sec-Fetch-Site", "same-site")]]
         try await withMaster { master in
             #expect(await master.hasLeader(within: .seconds(60)))

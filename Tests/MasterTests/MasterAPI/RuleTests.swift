@@ -121,9 +121,8 @@ import Testing
         let rule = try Self.rule("a", [.replication: "001", .ttl: "3d", .disk: "ssd"])
         func key(_ replication: String, _ ttl: String, _ disk: String) throws -> String {
             let request = try RequestedLayout(
-                collection: "a", replication: replication, ttl: ttl, diskType: disk,
-                defaultReplication: ReplicaPlacement(stored: 10))
-            return "\(request.key(under: rule))"
+                collection: "a", replication: replication, ttl: ttl, diskType: disk)
+            return "\(request.key(under: rule, default: ReplicaPlacement(stored: 10)))"
         }
         #expect(try key("", "", "") == "{collection:a replication:001 ttl:3d disk:ssd}")
         #expect(try key("000", "", "") == "{collection:a replication:000 ttl:3d disk:ssd}")

@@ -67,7 +67,7 @@ extension FakeServer {
         await settled { core.topology.catalog.directories.count == 2 }
         core.disconnected(servers[0].id)
         let leader = try #require(ClusterView.of(core).leader)
-        let summary = ClusterSummary(leader, defaultReplication: .single)
+        let summary = ClusterSummary(leader)
         #expect(summary.serversUp == 1 && summary.serversDown == 1)
         #expect(core.topology.whyImpossible(ReplicaPlacement(stored: 1)) == nil)
         #expect(core.topology.whyImpossible(ReplicaPlacement(stored: 2)) != nil)

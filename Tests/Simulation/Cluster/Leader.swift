@@ -51,6 +51,7 @@ final class Leader: ClusterEnvironment, @unchecked Sendable {
         // The instant dates only the locations of an earlier term, and there is none.
         topology.reset(to: world.register, at: .now)
         topology.accept(Self.acceptedVolumeID)
+        topology.replicationFlags = world.replicationFlags
         task = world.timeline.spawn { await Executor(self).run() }
         tick()
     }

@@ -122,6 +122,10 @@ enum Plant: String, CaseIterable, Sendable {
     case earlyVacuum
     /// Heartbeats hide that damage is why a replica cannot be opened.
     case unopenableDamage
+    /// The catalog does not keep that a volume's one copy was asked for.
+    case namedReplication
+    /// The catalog stores 002 for all volumes, whatever the masters' flag says.
+    case chosenReplication
 
     /// Replicas always report their objects as readable.
     case objectStatus
@@ -265,6 +269,7 @@ enum Plant: String, CaseIterable, Sendable {
         case .lostResumption, .lostReplacement: [24]
         case .hiddenReadOnly: [25]
         case .unplannedWork: [26]
+        case .namedReplication, .chosenReplication: [28]
         case .earlyVacuum, .unopenableDamage: [24]
         // A decoded volume breaks no invariant, so the script has to notice it.
         case .toolCopy: [0]
@@ -451,6 +456,10 @@ extension World {
             row.replacedAt = nil
             return .putDirectory(row)
         }
+        if plant == .chosenReplication, case .replaceChoice(let old, _) = change {
+            let choice = ReplicationChoice(ReplicaPlacement(stored: 2), coversExisting: true)
+            return .replaceChoice(old, with: choice)
+        }
         guard plant != nil, case .put(var row) = change else {
             return proposer === leader ? change : nil
         }
@@ -467,6 +476,7 @@ extension World {
             return nil
         }
         plantRetirement(in: &row, by: proposer)
+        if plant == .namedReplication { row.keepsOneCopy = false }
         if plant == .lostResumption { row.resumption = nil }
         if plant == .lateMerge {
             let vacuumed = row.members.map { Resumption.dataFile(in: $0, revision: 1) }

@@ -55,6 +55,7 @@ struct Reporter {
         report.directoryIDs = machine.directories.map(\.name)
         report.directoryPaths = machine.directories.map(\.path)
         report.hostID = world.plant == .host ? "" : machine.hostID
+        report.networkID = ""
         if machine.isDiskServer, world.plant != .diskServer { report.ownDisk = OwnDisk() }
         report.level = .current
         report.hasObjectStore = true

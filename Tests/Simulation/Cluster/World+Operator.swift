@@ -57,7 +57,8 @@ extension World {
     }
 
     func createVolume(
-        _ replication: ReplicaPlacement, ttl: TimeToLive, on chosen: [ConnectedServer]
+        _ replication: ReplicaPlacement, ttl: TimeToLive, on chosen: [ConnectedServer],
+        isNamed: Bool = false
     )
         -> Bool
     {
@@ -66,7 +67,9 @@ extension World {
             id: id, collection: "", replication: replication, ttl: ttl,
             diskType: rules == nil ? "" : "ssd")
         return submit(
-            .create(info, on: chosen.map(\.key), preallocate: 0, timeout: .seconds(5)), id)
+            .create(
+                info, on: chosen.map(\.key), preallocate: 0, timeout: .seconds(5), isNamed: isNamed),
+            id)
     }
 
     @discardableResult

@@ -98,10 +98,12 @@ extension World {
     /// A volume with a file under each key.
     func makeVolume(
         _ replication: UInt8, ttl: TimeToLive = .none, on numbers: [Int], mayMove: Bool = false,
+        isNamed: Bool = false,
         line: Int = #line
     ) throws -> VolumeID {
         let servers = numbers.compactMap { server(of: machines[$0]) }
-        let isAsked = createVolume(ReplicaPlacement(stored: replication), ttl: ttl, on: servers)
+        let isAsked = createVolume(
+            ReplicaPlacement(stored: replication), ttl: ttl, on: servers, isNamed: isNamed)
         try expect(isAsked, "the volume to be created", line: line)
         let id = VolumeID(oracle.ids.count)
         if mayMove { try run(for: 8 * second) }

@@ -68,6 +68,10 @@ final class World: @unchecked Sendable {
     var violation: Violation?
     /// `nil` in scripted runs, which have no scrub.
     var scrubsAmongFaults: Bool?
+    /// The flags with which the next leader starts.
+    var replicationFlags = ReplicationFlags()
+    /// The volumes whose one copy a client or the operator has asked for.
+    var singleByChoice: Set<VolumeID> = []
     /// The volume whose members were made to differ.
     var divergedVolume: VolumeID?
 
@@ -264,10 +268,10 @@ final class World: @unchecked Sendable {
     /// Applies a command as every master would, from its bytes in the log.
     @discardableResult
     func propose(_ command: MasterCommand) -> MasterResult? {
-        // Masters read both formats at any time, so every other command has the old one.
+        // Masters read both formats at any time, so every other command has the old one if it fits.
         proposalCount += 1
-        let bytes =
-            proposalCount.isMultiple(of: 2) ? command.encoded : MasterState().encode(command)
+        let isNew = proposalCount.isMultiple(of: 2) || command.hasChoice
+        let bytes = isNew ? command.encoded : MasterState().encode(command)
         guard let decoded = try? MasterCommand(decoding: bytes), decoded == command else {
             fail(2, "a command does not survive its encoding: \(command)")
             return nil
@@ -284,6 +288,7 @@ final class World: @unchecked Sendable {
         guard !leader.hasEnded else { return nil }
         guard let change = planted(proposed, by: leader) else { return nil }
         rules?.check(change, by: leader)
+        checkChoices(before: change, by: leader)
         guard case .catalogChanged(let outcomes) = propose(.changeCatalog([change])) else {
             return nil
         }
@@ -358,6 +363,7 @@ extension VolumeRow {
         row.revision = revision
         row.encodings = encodings
         row.resumption = resumption
+        row.keepsOneCopy = keepsOneCopy
         return row
     }
 

@@ -264,11 +264,10 @@ final class ModelCluster {
 extension Scenario.Users {
     /// What the collection's clients ask for, which leaves the disk type to the rule.
     var layout: RequestedLayout {
-        if let bucket { return RequestedLayout(bucket: bucket, defaultReplication: .single) }
+        if let bucket { return RequestedLayout(bucket: bucket) }
         guard
             let layout = try? RequestedLayout(
-                collection: name, replication: "\(replication)", ttl: "\(ttl)", diskType: "",
-                defaultReplication: .single)
+                collection: name, replication: "\(replication)", ttl: "\(ttl)", diskType: "")
         else { preconditionFailure("invalid settings") }
         return layout
     }

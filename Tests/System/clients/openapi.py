@@ -238,6 +238,10 @@ class Tour:
         self.wait("the repair", lambda: not call("master", "getClusterReport")["volumesLackingCopies"])
         call("master", "forgetServer", node=NODES[2])
         call("master", "startBalance", 202)
+        call("master", "getReplication")
+        call("master", "chooseReplication", replication="001", dryRun="true")
+        call("master", "chooseReplication", 406, replication="002")
+        call("master", "chooseReplication", 400, replication="two")
 
     def run(self) -> None:
         for part in self.files, self.jobs, self.shards, self.reports, self.backups, self.lost_server:

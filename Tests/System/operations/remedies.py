@@ -597,6 +597,23 @@ def raised_rule(lab, ledger):
     check([len(lab.members(volume)) for volume in (1, 2)] == [2, 3], "the volumes have other numbers of replicas")
 
 
+@follows("cluster replication")
+def unchosen_replication(lab, ledger):
+    """Three racks rule out 002, so the operator has to choose."""
+    lab.start(0)
+    lab.join(lab.new_server("-hostId=a", "-rack=a"))
+    volumes = lab.grow("pics", "-count=2")
+    ledger.upload(30)
+    with ledger.traffic():
+        lab.join(*(lab.new_server(f"-hostId={name}", f"-rack={name}") for name in "bc"))
+        lab.run("status", code=1, says="002 needs 3 machines in each rack")
+        check([len(lab.members(volume)) for volume in volumes] == [1, 1], "the leader has copied volumes by itself")
+        lab.run("cluster replication 002", code=1, says="cannot be placed")
+        lab.follow("cluster replication", says="020")
+        lab.end(ledger)
+    check([len(lab.members(volume)) for volume in volumes] == [3, 3], "the volumes have not followed the choice")
+
+
 def vacuum_under_deletes(lab, ledger):
     """Garbage that arises after its volume's turn is no failure."""
     lab.start(1)
@@ -615,4 +632,4 @@ if __name__ == "__main__":
         stale_replica, deleted_volume, damaged_file, lost_part, different_replicas, restarted_replica, unopenable_replica, dead_master,
         misplaced_replicas, surplus_replica, stopped_server, failing_backup, other_cluster, lost_quorum, jumped_clock,
         reached_quota, read_only_mark, blocked_drain, missing_shard, lost_shards, lost_shards_and_stale_replica,
-        refused_rebuild, lost_thin_replicas, raised_rule, vacuum_under_deletes], Operator, Ledger)
+        refused_rebuild, lost_thin_replicas, raised_rule, unchosen_replication, vacuum_under_deletes], Operator, Ledger)

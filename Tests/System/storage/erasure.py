@@ -292,7 +292,8 @@ def growth(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
         cluster.wait(f"protection {losses}", lambda: losses.items() <= cluster.row(volume)["survives"].items())
         cluster.settle(6)
 
-    cluster.start(2)
+    # The servers that join make three machines, for which status wants a choice.
+    cluster.start(2, flags=["-defaultReplication=000"])
     volume = fill(cluster, files, count=10)
     cluster.run("volume encode -shards=3+3", volume)
     await_protection(servers=1, hosts=0, racks=0)

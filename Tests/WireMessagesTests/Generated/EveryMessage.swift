@@ -109,6 +109,7 @@ let everyMessage: [String: any WireMessage.Type] = [
     "stored.Page": Stored_Page.self,
     "stored.Replica": Stored_Replica.self,
     "stored.ReplicaSet": Stored_ReplicaSet.self,
+    "stored.ReplicationChoice": Stored_ReplicationChoice.self,
     "stored.Resumption": Stored_Resumption.self,
     "stored.Rule": Stored_Rule.self,
     "stored.Site": Stored_Site.self,

@@ -19,7 +19,7 @@ struct JobRoutes {
         case .volumeAccept: break
         case .moves, .drains, .jobs, .placement, .plan, .rules:
             guard isReading else { return .methodNotAllowed("GET, HEAD") }
-        case .balance, .ids:
+        case .balance, .ids, .replication:
             guard isReading || isWriting else { return .methodNotAllowed("GET, HEAD, POST") }
         default:
             guard isWriting else { return .methodNotAllowed("POST") }
@@ -68,6 +68,10 @@ struct JobRoutes {
         case .rule:
             let report = try await RuleRoutes(core: core).change(parameters)
             return .json(pretty: pretty) { $0.object { $0.object("rule", report.write) } }
+        case .replication:
+            let route = ReplicationRoute(core: core)
+            let report = isWriting ? try await route.choose(parameters) : try route.show()
+            return .document(report, pretty: pretty)
         case .placement: return try restores.placement(parameters)
         case .move:
             return .document(MoveReports.One(move: try moves.move(parameters)), 202, pretty: pretty)

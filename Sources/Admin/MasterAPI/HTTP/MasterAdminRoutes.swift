@@ -216,12 +216,13 @@ package final class MasterAdminRoutes: MasterAdminHandler {
 
     private func growVolumes(_ parameters: Parameters) async -> Reply {
         let pretty = parameters.isPretty
-        let layout: LayoutKey
+        let requested: RequestedLayout
         do {
-            layout = core.layout(for: try parameters.layout(core.configuration))
+            requested = try parameters.layout()
         } catch {
             return .error(406, error.description, pretty: pretty)
         }
+        let layout = core.layout(for: requested)
         let text = parameters["count"]
         guard let count = UInt32(text) else {
             return .error(406, "can not parse parameter count \(text)", pretty: pretty)
@@ -236,7 +237,8 @@ package final class MasterAdminRoutes: MasterAdminHandler {
         let report = await core.volumeCreator.grow(
             GrowthPlan(
                 layout: layout, constraint: parameters.constraint, volumes: Int(count),
-                preallocate: UInt64(parameters["preallocate"]) ?? 0)
+                preallocate: UInt64(parameters["preallocate"]) ?? 0,
+                isReplicationNamed: requested.namesReplication)
         ) {}
         if let failure = report.failure {
             // A repeated request would add to the volumes that this one has created.

@@ -52,7 +52,7 @@ struct RestoreRoutes {
         var plan: GrowthPlan
         do {
             plan = GrowthPlan(
-                layout: core.layout(for: try parameters.layout(core.configuration)), volumes: 1)
+                layout: core.layout(for: try parameters.layout()), volumes: 1)
         } catch {
             throw Refusal(400, error.description)
         }

@@ -131,7 +131,7 @@ struct BucketAdvice {
             bucket -> (name: BucketName, names: VolumeRow, data: ReplicaPlacement)? in
             let need = NamesProtection(
                 of: bucket, in: catalog,
-                defaultReplication: advice.view.scheduler.settings.defaultReplication)
+                defaultReplication: advice.view.topology.defaultReplication)
             guard let names = catalog.buckets[bucket].names.max().flatMap({ catalog[$0] }),
                 let data = need.strongerData(than: names.replication)
             else { return nil }

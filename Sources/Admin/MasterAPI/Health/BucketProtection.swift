@@ -13,7 +13,7 @@ struct BucketProtection {
     /// The buckets with data that has fewer copies than their new data gets.
     private var outgrown: [(bucket: BucketName, copies: Int, next: ReplicaPlacement)] = []
 
-    init(_ topology: Topology, defaultReplication: ReplicaPlacement) {
+    init(_ topology: Topology) {
         let catalog = topology.catalog
         guard !catalog.buckets.isEmpty else { return }
         // The volumes outside of buckets are counted together, under a name that no bucket's has.
@@ -22,7 +22,8 @@ struct BucketProtection {
         for bucket in catalog.buckets.all {
             let data = tallies[bucket.dataCollection]
             let next =
-                catalog.rules.rule(for: bucket.dataCollection)?.replication ?? defaultReplication
+                catalog.rules.rule(for: bucket.dataCollection)?.replication
+                ?? topology.defaultReplication
             // The catalog also has the volumes whose servers are all down.
             let listed = catalog.buckets[bucket].dataForms.keys.map(\.replication.copies).min()
             let weakest = data?.weakest ?? CopyTally.form(ofCopies: listed ?? next.copies)

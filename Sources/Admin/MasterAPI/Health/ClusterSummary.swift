@@ -28,9 +28,9 @@ struct ClusterSummary {
     /// Describes a healthy cluster, by its buckets if it has any.
     var verdict: String { buckets.summary?.text ?? CopyCount.actual(copies) }
 
-    init(_ leader: ClusterView.LeaderHealth, defaultReplication: ReplicaPlacement) {
+    init(_ leader: ClusterView.LeaderHealth) {
         let topology = leader.view.topology
-        buckets = BucketProtection(topology, defaultReplication: defaultReplication)
+        buckets = BucketProtection(topology)
         let up = topology.servers.values.filter(\.isUp)
         disconnected = Set(leader.health.absentServers.map(\.url) + leader.view.awaited)
             .filter { topology.servers.keys(at: $0).isEmpty }.sorted()
@@ -44,7 +44,7 @@ struct ClusterSummary {
             let key = LayoutKey(replication: layout.key.replication, diskType: layout.key.diskType)
             bySetting[key, default: 0] += layout.volumeCount
         }
-        if bySetting.isEmpty { bySetting[LayoutKey(replication: defaultReplication)] = 0 }
+        if bySetting.isEmpty { bySetting[LayoutKey(replication: topology.defaultReplication)] = 0 }
         copies = CopyTally.all(in: topology) { _ in true }[true]?.counts ?? []
         for id in topology.encodedVolumes.keys where topology.volumes[id] != nil {
             guard let volume = topology.encodedVolumes[id], volume.ratio != nil else { continue }

@@ -133,11 +133,7 @@ struct HealthIssues {
         var unplaced = leader.view.unplacedUploads.issues(
             in: leader.view.topology, now: leader.view.conditions.now)
         if unplaced.isEmpty {
-            unplaced =
-                UnplacedDefaults(
-                    topology: leader.view.topology,
-                    replication: core.configuration.defaultReplication
-                ).issues
+            unplaced = UnplacedDefaults(topology: leader.view.topology).issues
         }
         let copied = leader.view.scheduler.running.values.reduce(0.0) { $0 + Double($1.copied) }
         let forecasts = SpaceForecast(history: leader.view.history, copiedBytes: copied).issues(
@@ -145,6 +141,7 @@ struct HealthIssues {
         var all =
             first + advice.volumes + leader.view.unknownServers + told + unplaced + forecasts
             + RuleSurvey(leader.view).issues(advice) + SpaceIssues(advice: advice).all
+        all += ReplicationAdvice(advice: advice, flags: GivenReplications(core)).issues
         all += survey.summary.buckets.issues(advice) + backups
         return all.filter { $0.effect != .note } + all.filter { $0.effect == .note }
     }

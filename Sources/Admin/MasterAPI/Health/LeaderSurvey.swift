@@ -15,7 +15,7 @@ struct LeaderSurvey {
         guard let leader = view.leader else { return nil }
         self.leader = leader
         advice = Advice(leader, master: core.advertised, backups: BackupHealth(core).all)
-        summary = ClusterSummary(leader, defaultReplication: core.configuration.defaultReplication)
+        summary = ClusterSummary(leader)
         disks = DiskAdvice(advice, summary)
     }
 }

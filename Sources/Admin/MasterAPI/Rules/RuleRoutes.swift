@@ -45,7 +45,7 @@ struct RuleRoutes {
             let survey = RuleSurvey(view, rules, where: new.matches)
             var report = survey.reports(of: [new])[0]
             report.warning = survey.warning(
-                about: new, defaultReplication: core.configuration.defaultReplication)
+                about: new, defaultReplication: view.topology.defaultReplication)
             report.replacedPattern = lost.map { .init(pattern: $0.name.text, lostFields: $0.flags) }
             return report
         }
@@ -89,7 +89,7 @@ struct RuleRoutes {
     )
         throws(Refusal)
     {
-        let replication = rule.replication ?? core.configuration.defaultReplication
+        let replication = rule.replication ?? topology.defaultReplication
         let override = "set the rule anyway with -force (force=true over HTTP)"
         func require(_ diskType: String?, for field: CollectionRule.Field) throws(Refusal) {
             guard rule[field] != old[field],

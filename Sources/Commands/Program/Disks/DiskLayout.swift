@@ -9,8 +9,8 @@ import RaftLog
 
 /// The validated settings of `weed server -eachDisk`, and each disk server's share of them.
 struct DiskLayout: Sendable {
-    /// The replication of a server that names none.
-    static let defaultReplication = "001"
+    /// The replication of a cluster that has chosen none.
+    static let defaultReplication = ReplicaPlacement(stored: 1)
     /// How long the parent waits for a data directory, whose disk may hang.
     private static let probeTime = Duration.seconds(2)
 
@@ -87,8 +87,6 @@ struct DiskLayout: Sendable {
     func masterSettings(_ flags: MasterFlags, _ process: ProcessSettings, data: [String]) throws
         -> MasterSettings
     {
-        var flags = flags
-        if flags.defaultReplication.isEmpty { flags.defaultReplication = Self.defaultReplication }
         var settings = try MasterSettings(flags, process, directory: masterDirectory, data: data)
         if !StateDirectory.hasCluster(masterDirectory),
             let holder = data.first(where: StateDirectory.hasCluster)
@@ -98,8 +96,9 @@ struct DiskLayout: Sendable {
                     + "stopped, with mkdir -p \(masterDirectory.shellWord) && mv "
                     + "\("\(holder)/raft".shellWord) \(masterDirectory.shellWord)")
         }
+        settings.impliedReplication = Self.defaultReplication
         guard settings.peers.addresses.isEmpty else { return settings }
-        try checkRoom(for: settings.defaultReplication)
+        try checkRoom(for: settings.defaultReplication ?? Self.defaultReplication)
         if !flags.areShardsGiven, let shardRatio { settings.encodeRatio = shardRatio }
         return settings
     }

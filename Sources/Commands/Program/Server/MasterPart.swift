@@ -197,6 +197,7 @@ extension MasterConfiguration {
         grpcPort = settings.ports.grpc
         volumeSizeLimitMB = settings.volumeSizeLimit >> 20
         defaultReplication = settings.defaultReplication
+        impliedReplication = settings.impliedReplication
         garbageThreshold = settings.garbageThreshold
         vacuumIntervalSeconds = settings.vacuumIntervalSeconds
         vacuumDelaySeconds = settings.vacuumDelaySeconds

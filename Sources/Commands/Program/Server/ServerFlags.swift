@@ -129,7 +129,7 @@ struct MasterFlags {
     let grpcPort: Int?
     let dir: String?
     let volumeSizeLimitMB: Int
-    var defaultReplication: String
+    let defaultReplication: String
     let garbageThreshold: Double
     let peers: String
     let createsCluster: Bool
@@ -173,7 +173,8 @@ struct MasterFlags {
             "Volume size limit in megabytes; a larger volume accepts no new files.")
         defaultReplication = flags.value(
             prefix + "defaultReplication", default: "",
-            "Replication setting (xyz) for requests that specify none; 000 is one replica.")
+            "Replication setting (xyz) for requests that specify none, which the masters store. "
+                + "Default: the stored one, else 000, or 002 for a new cluster of three machines.")
         garbageThreshold = flags.value(
             prefix + "garbageThreshold", or: isPart ? "garbageThreshold" : nil, default: 0.3,
             "Garbage ratio, 0 to 1, above which a volume is vacuumed.")

@@ -76,7 +76,9 @@ struct MasterSettings: Sendable {
     /// The size in bytes above which a volume is assigned no new files.
     var volumeSizeLimit: UInt64
     /// The replication for requests that specify none.
-    var defaultReplication: ReplicaPlacement
+    var defaultReplication: ReplicaPlacement?
+    /// The setting that `-eachDisk` implies.
+    var impliedReplication: ReplicaPlacement?
     /// The garbage ratio above which a volume is vacuumed.
     var garbageThreshold: Double
     /// The interval between vacuum checks; 0 disables them.
@@ -136,7 +138,9 @@ struct MasterSettings: Sendable {
         volumeSizeLimit = try Checked.megabytes(
             flags.volumeSizeLimitMB, "\(prefix)volumeSizeLimitMB")
         do {
-            defaultReplication = try ReplicaPlacement(parsing: flags.defaultReplication)
+            defaultReplication =
+                flags.defaultReplication.isEmpty
+                ? nil : try ReplicaPlacement(parsing: flags.defaultReplication)
         } catch {
             throw UsageError(
                 "-\(prefix)defaultReplication: \(error.description); expected three digits, such as 001"

@@ -13,6 +13,10 @@ package enum CatalogChange: Sendable, Hashable {
     case replaceRule(CollectionRule, with: CollectionRule)
     /// Replaces the site record, if it is still the stored one.
     case replaceSite(SiteRecord, with: SiteRecord)
+    /// Replaces the default replication, if it is still the stored one.
+    ///
+    /// Only a catalog that ``Catalog/storesChoices`` may get this change.
+    case replaceChoice(ReplicationChoice?, with: ReplicationChoice)
 }
 
 /// The result of applying a ``CatalogChange``.
@@ -56,6 +60,10 @@ package struct Catalog: Sendable, Hashable {
     package private(set) var directories: [DirectoryID: DirectoryRow] = [:]
     package private(set) var rules = RuleTable()
     package private(set) var site = SiteRecord()
+    /// The default replication; `nil` until an operator or the leader has chosen one.
+    package private(set) var replicationChoice: ReplicationChoice?
+    /// The format in which the catalog is stored, which limits what it can hold.
+    package private(set) var format = StateFormat.oldest
     package private(set) var buckets = BucketTable()
     package private(set) var volumeCount = 0
     package private(set) var replicaCount = 0
@@ -70,6 +78,12 @@ package struct Catalog: Sendable, Hashable {
     ///
     /// While it is not enabled, each leader keeps a catalog of its own in memory.
     package var isEnabled: Bool { authority != 0 }
+
+    /// Whether the format has room for ``replicationChoice`` and ``VolumeRow/keepsOneCopy``.
+    package var storesChoices: Bool { format >= .numbered }
+
+    /// Moves to a newer format; the format never falls.
+    package mutating func raiseFormat(to new: StateFormat) { format = max(format, new) }
 
     package subscript(id: VolumeID) -> VolumeRow? {
         guard let page = pages[Catalog.page(of: id)] else { return nil }
@@ -126,6 +140,7 @@ package struct Catalog: Sendable, Hashable {
                 old != nil || volumeCount < Catalog.volumeLimit
             else { return .full }
             row.revision &+= 1
+            if !storesChoices { row.keepsOneCopy = false }
             guard store(row, as: row.id, replacing: old) else { return .full }
         case .drop(let id, let revision):
             guard let old = self[id], old.revision == revision else { return .conflict }
@@ -144,6 +159,9 @@ package struct Catalog: Sendable, Hashable {
         case .replaceSite(let old, let new):
             guard site == old, !old.state.isNewer(than: new.state) else { return .conflict }
             site = new
+        case .replaceChoice(let old, let new):
+            guard storesChoices, replicationChoice == old else { return .conflict }
+            replicationChoice = new
         }
         return .applied
     }
@@ -225,10 +243,11 @@ extension Catalog {
 
     /// Restores a catalog from the pages of a snapshot, which `decode` reads by their numbers.
     init(
-        authority: UInt64, pages encoded: [UInt64: [UInt8]],
+        authority: UInt64, choice: ReplicationChoice? = nil, pages encoded: [UInt64: [UInt8]],
         decode: (UInt64, [UInt8]) throws(MasterCodingError) -> PageContents
     ) throws(MasterCodingError) {
         self.authority = authority
+        replicationChoice = choice
         guard isEnabled || encoded.isEmpty else { throw .contradictory }
         for (number, bytes) in encoded.sorted(by: { $0.key < $1.key }) {
             let contents = try decode(number, bytes)

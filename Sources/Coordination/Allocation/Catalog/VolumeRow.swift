@@ -55,6 +55,8 @@ package struct VolumeRow: Sendable, Hashable {
     package var revision: UInt64 = 0
     package var collection: String
     package private(set) var replication: ReplicaPlacement
+    /// Whether the volume's one copy was asked for, so that no ``ReplicationChoice`` raises it.
+    package var keepsOneCopy = false
     package var ttl: TimeToLive
     /// The disk type, which is empty for `hdd`.
     package var diskType: String
@@ -117,6 +119,13 @@ package struct VolumeRow: Sendable, Hashable {
 
     package func directories(_ role: CatalogReplica.Role) -> [DirectoryID] {
         replicas.compactMap { $0.role == role ? $0.directory : nil }
+    }
+
+    /// Changes the setting; one that is lowered to a single copy is meant to stay so.
+    private mutating func change(to setting: ReplicaPlacement) {
+        guard setting != replication else { return }
+        replication = setting
+        keepsOneCopy = setting.copies == 1
     }
 
     /// The role of a directory's replica; `nil` if the row does not list it.
@@ -309,7 +318,7 @@ extension VolumeRow {
         }
         for directory in new { self[directory] = .member }
         for directory in absorbed { self[directory] = .excluded }
-        replication = setting ?? replication
+        change(to: setting ?? replication)
         isResizing = (isResizing || setting != nil) && new.count < replication.copies
         self.mode = mode
         memberEpoch = epoch
@@ -327,7 +336,7 @@ extension VolumeRow {
         if !dropped.isEmpty { completeAdoption(without: dropped) }
         if let added { self[added] = .member }
         if let setting {
-            replication = setting
+            change(to: setting)
             isResizing = members.count < setting.copies
         }
         mode = .compatibility
@@ -387,7 +396,7 @@ extension VolumeRow {
         stage = .established
         mode = replication.copies == 1 ? .single : .compatibility
         hasDiverged = false
-        self.replication = replication
+        change(to: replication)
         isResizing = replication.copies > 1
         endEpochWithoutProof()
     }
@@ -406,7 +415,7 @@ extension VolumeRow {
     /// Takes over a replication setting without changing the members.
     package mutating func configure(_ setting: ReplicaPlacement) {
         isResizing = setting.copies > max(replication.copies, members.count)
-        replication = setting
+        change(to: setting)
         if mode == .single { mode = .compatibility }
     }
 

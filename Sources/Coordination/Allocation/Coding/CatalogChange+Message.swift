@@ -19,6 +19,9 @@ extension CatalogChange {
             case .replaceSite(let old, let new):
                 $0.oldSite = old.message
                 $0.newSite = new.message
+            case .replaceChoice(let old, let new):
+                if let old { $0.oldChoice = old.message }
+                $0.newChoice = new.message
             }
         }
     }
@@ -37,6 +40,9 @@ extension CatalogChange {
                 CollectionRule(message.oldRule), with: CollectionRule(message.newRule))
         } else if message.hasNewSite {
             self = try .replaceSite(SiteRecord(message.oldSite), with: SiteRecord(message.newSite))
+        } else if message.hasNewChoice {
+            let old = message.hasOldChoice ? try ReplicationChoice(message.oldChoice) : nil
+            self = .replaceChoice(old, with: try ReplicationChoice(message.newChoice))
         } else {
             throw .invalid(field: "change")
         }
@@ -116,6 +122,21 @@ extension CollectionRule {
         }
         if message.hasTierAfterSeconds { tierAfterSeconds = message.tierAfterSeconds }
         if message.hasWritableVolumes { writableVolumes = Int(clamping: message.writableVolumes) }
+    }
+}
+
+extension ReplicationChoice {
+    /// The stored form of the record.
+    var message: Stored_ReplicationChoice {
+        .with {
+            $0.setting = UInt32(setting.stored)
+            $0.coversExisting = coversExisting
+        }
+    }
+
+    init(_ message: Stored_ReplicationChoice) throws(MasterCodingError) {
+        self.init(
+            try ReplicaPlacement(number: message.setting), coversExisting: message.coversExisting)
     }
 }
 

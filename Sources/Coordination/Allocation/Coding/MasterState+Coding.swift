@@ -27,7 +27,12 @@ extension MasterState {
     {
         if bytes.first == MasterState.version {
             let message = try Stored_State(stored: Array(bytes.dropFirst()))
-            let catalog = try Catalog(authority: message.catalogAuthority, pages: pages) {
+            let choice =
+                message.hasReplicationChoice
+                ? try ReplicationChoice(message.replicationChoice) : nil
+            let catalog = try Catalog(
+                authority: message.catalogAuthority, choice: choice, pages: pages
+            ) {
                 (_, page) throws(MasterCodingError) in try PageContents(decoding: page)
             }
             try self.init(message, catalog)
@@ -54,6 +59,7 @@ extension MasterState {
                 }
             }
             message.catalogAuthority = catalog.authority
+            if let choice = catalog.replicationChoice { message.replicationChoice = choice.message }
             message.drains = drains.map(\.bits)
             message.notes = MasterNote.allCases.filter { !self[$0].isEmpty }.map {
                 Stored_Note($0, self[$0])

@@ -26,6 +26,7 @@ extension VolumeRow {
         }
         if !encodings.isEmpty { message.encodings = encodings.message }
         if let resumption { message.resumption = resumption.message }
+        message.keepsOneCopy = keepsOneCopy
         message.unknownFields = unknownFields
         return message
     }
@@ -44,6 +45,7 @@ extension VolumeRow {
                     DirectoryID(bits: replica.mark), try valid("role", number: replica.role))
             })
         revision = message.revision
+        keepsOneCopy = message.keepsOneCopy
         if message.hasEncodings { encodings = try VolumeEncodings(message.encodings) }
         if message.hasResumption { resumption = Resumption(message.resumption) }
         unknownFields = message.unknownFields

@@ -150,6 +150,8 @@ struct RowWriter {
             put(byte: 6)
             put(old)
             put(new)
+        case .replaceChoice:
+            preconditionFailure("a default replication is proposed only in a format that has one")
         }
     }
 }

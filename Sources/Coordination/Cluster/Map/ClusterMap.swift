@@ -17,6 +17,10 @@ package protocol ClusterMap {
     /// The highest id with which a reported volume may be adopted (added to the catalog).
     var acceptedVolumeID: VolumeID { get }
     var volumeSizeLimit: UInt64 { get }
+    var replicationFlags: ReplicationFlags { get }
+    /// Returns whether a volume that ``VolumeRow/keepsOneCopy`` has since been assigned a file
+    /// which relies on the default replication.
+    func hasTakenDefaultUploads(_ id: VolumeID) -> Bool
 
     /// The connected servers, sorted by key.
     var connectedServers: [ConnectedServer] { get }
@@ -70,6 +74,10 @@ package final class ConnectedServer: ProtocolPeer, Sendable {
     package let location: Location
     /// The machine that the server runs on: its `-hostId`, or else the host of its address.
     package let host: String
+    /// What the server shares with others on its machine, even if they have other addresses.
+    let machineNames: [String]
+    /// Whether the server runs neither SeaweedFS nor release 0.7, which report no network.
+    let isUpgraded: Bool
     let groups: FailureGroups
     /// The usable data directories; empty if all have failed.
     ///
@@ -92,7 +100,7 @@ package final class ConnectedServer: ProtocolPeer, Sendable {
 
     package init(
         key: ServerKey, id: String, address: PeerAddress, publicURL: String = "",
-        location: Location, host: String = "",
+        location: Location, host: String = "", networkID: String? = nil,
         directories: [(name: String, path: String)], diskTypes: [String] = [""],
         level: ProtocolLevel, isSilent: Bool = false,
         peerFailures: [String: String] = [:], nearlyFull: [DirectoryID] = [],
@@ -104,6 +112,9 @@ package final class ConnectedServer: ProtocolPeer, Sendable {
         url = address.http
         self.location = location
         self.host = host.isEmpty ? address.host : host
+        let addressed = HostPort.isLoopback(address.host) ? "localhost" : address.host
+        machineNames = host.isEmpty ? [addressed, networkID ?? ""].filter { !$0.isEmpty } : [host]
+        isUpgraded = networkID != nil
         groups = FailureGroups(key, host: self.host, location)
         self.directories = directories.map { name, path in
             var row = DirectoryRow(name: name, serverID: id, url: address.http)

@@ -19,7 +19,7 @@ struct NamesPlanner<Map: ClusterMap> {
         self.bucket = bucket
         need = NamesProtection(
             of: bucket, in: planner.map.catalog,
-            defaultReplication: planner.scheduler.settings.defaultReplication)
+            defaultReplication: planner.map.defaultReplication)
     }
 
     /// Returns the next job toward a stronger setting or a disk with room, if servers allow one.

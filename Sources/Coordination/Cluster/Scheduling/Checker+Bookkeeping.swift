@@ -43,6 +43,7 @@ extension Checker {
             EncodingBookkeeping(set: set, isIdle: running == nil).update(&row)
             if running == nil {
                 followReplication(&row)
+                ReplicationPolicy(map).review(&row)
                 endWaiting(&row)
                 listLateCopies(&row)
             }

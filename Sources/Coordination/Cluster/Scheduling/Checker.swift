@@ -76,7 +76,7 @@ struct Checker<Map: ClusterMap> {
     /// 11. Move members off disks that take no writes.
     /// 12. Finish a move to another disk type, unless a member is being drained.
     /// 13. Move members for a drain, for their placement, or to separate hosts.
-    /// 14. Protect a bucket's names.
+    /// 14. Protect a bucket's names, or give a volume with one copy the default replication.
     /// 15. Take the next step of the volume's rule.
     mutating func nextJob() -> Job? {
         expireStateEntries()
@@ -134,6 +134,7 @@ struct Checker<Map: ClusterMap> {
         }
         do throws(Obstacle) {
             return try relocation() ?? NamesPlanner(planner: planner, set: set)?.nextJob(&state)
+                ?? DefaultCopiesPlanner(planner: planner, set: set).nextJob(&state)
                 ?? lifeCycle.nextJob(&state)
         } catch {
             add(error)

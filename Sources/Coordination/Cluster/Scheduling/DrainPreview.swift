@@ -68,6 +68,8 @@ struct DrainPreview<Base: ClusterMap>: ClusterMap {
     var legacyMembership: LegacyMembership { base.legacyMembership }
     var acceptedVolumeID: VolumeID { base.acceptedVolumeID }
     var volumeSizeLimit: UInt64 { base.volumeSizeLimit }
+    var replicationFlags: ReplicationFlags { base.replicationFlags }
+    func hasTakenDefaultUploads(_ id: VolumeID) -> Bool { base.hasTakenDefaultUploads(id) }
     var connectedServers: [ConnectedServer] { base.connectedServers }
 
     func server(_ key: ServerKey) -> ConnectedServer? { base.server(key) }

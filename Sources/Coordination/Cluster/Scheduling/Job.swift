@@ -5,7 +5,10 @@ package import ReplicaControl
 /// An operation on one volume, requested by an operator, a tool or an assign.
 package enum JobRequest: Sendable, Hashable {
     /// Creates the volume on the given servers within `timeout`.
-    case create(VolumeInfo, on: [ServerKey], preallocate: UInt64, timeout: Duration)
+    ///
+    /// `isNamed` says that a client has named the replication, and not left it to the cluster.
+    case create(
+        VolumeInfo, on: [ServerKey], preallocate: UInt64, timeout: Duration, isNamed: Bool = false)
     /// Moves a replica; `from` defaults to the only replica, `to` to the emptiest eligible server.
     case move(from: ServerKey?, to: ServerKey?)
     /// Moves every replica to a disk of the given type.

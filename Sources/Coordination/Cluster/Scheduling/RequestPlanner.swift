@@ -46,9 +46,11 @@ struct RequestPlanner<Map: ClusterMap> {
 
     /// Plans the requests that need no row, and passes on the others.
     func plan(_ request: JobRequest, for id: VolumeID) throws(Obstacle) -> Job {
-        if case .create(let info, let servers, let preallocate, let timeout) = request {
+        if case .create(let info, let servers, let preallocate, let timeout, let isNamed) = request
+        {
             return try create(
-                info, servers, .create(servers, preallocate: preallocate, timeout: timeout))
+                info, servers, .create(servers, preallocate: preallocate, timeout: timeout),
+                isNamed: isNamed)
         }
         if case .discard(let server) = request { return try discard(id, on: server) }
         guard let set = ReplicaSet(includingShards: id, in: map) else {
@@ -163,7 +165,8 @@ struct RequestPlanner<Map: ClusterMap> {
         return replica
     }
 
-    private func create(_ info: VolumeInfo, _ keys: [ServerKey], _ step: Step) throws(Obstacle)
+    private func create(_ info: VolumeInfo, _ keys: [ServerKey], _ step: Step, isNamed: Bool)
+        throws(Obstacle)
         -> Job
     {
         let old = ReplicaSet(info.id, in: map)
@@ -183,7 +186,8 @@ struct RequestPlanner<Map: ClusterMap> {
         let directories = try keys.map { key throws(Obstacle) in
             try connected(key).directories.map(\.id)
         }
-        let row = VolumeRow(creating: info, in: directories, after: old?.row)
+        var row = VolumeRow(creating: info, in: directories, after: old?.row)
+        row.keepsOneCopy = isNamed && info.replication.copies == 1
         var job = Job(.create, volume: info.id)
         job.collection = row.collection
         job.diskType = row.diskType
@@ -239,7 +243,10 @@ struct RequestPlanner<Map: ClusterMap> {
         let shards = ShardPlanner(planner: planner, set: set)
         guard replication != set.row.replication || set.members.count > replication.copies else {
             guard let domain = try shards.domain(following: replication) else {
-                return Job(.replication, set, [])
+                // Asking for the one copy that a volume has makes that a choice.
+                var row = set.row
+                row.keepsOneCopy = replication.copies == 1 && map.catalog.storesChoices
+                return Job(.replication, set, row == set.row ? [] : [.record(.put(row))])
             }
             return Job(.replication, set, [.reconfigure(MemberChange(domain: domain))])
         }

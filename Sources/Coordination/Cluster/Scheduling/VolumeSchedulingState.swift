@@ -22,8 +22,6 @@ package struct SchedulerSettings: Sendable {
     package var encodeAfter: Duration?
     /// The ratio for volumes that are encoded without naming one.
     package var encodeRatio = ShardRatio.standard
-    /// The setting of new volumes without a rule, which the names of a bucket must match.
-    package var defaultReplication = ReplicaPlacement.single
     /// The volume count above which a new leader defers its sweep (a check of every volume) until
     /// the servers have reconnected.
     package var eagerSweepLimit = 4096

@@ -35,6 +35,8 @@ public struct ServerReport: Sendable, Equatable {
     package var level = ProtocolLevel.basic
     /// The name of the server's machine; empty if the host of ``url`` names it.
     package var hostID = ""
+    /// A name that servers share if they share all their addresses; empty if it is unknown.
+    package var networkID: String?
     package var ownDisk: OwnDisk?
     package var hasObjectStore = false
     /// The room of each directory, in the order of ``directorySlots``.

@@ -68,6 +68,13 @@ public struct MasterPb_Heartbeat: WireMessage {
     public var protocolLevel: UInt32 = 0
     public var hostID = ""
     public var readKeyMarks: [UInt32] = []
+    public var networkID: String {
+        get { _networkID ?? "" }
+        set { _networkID = newValue }
+    }
+    public var hasNetworkID: Bool { _networkID != nil }
+    public mutating func clearNetworkID() { _networkID = nil }
+    private var _networkID: String?
     public var problems: [MasterPb_DirectoryProblem] = []
     public var savedRecords: [String: UInt32] = [:]
     public var requestCount: UInt64 = 0
@@ -137,6 +144,7 @@ public struct MasterPb_Heartbeat: WireMessage {
         case 1021: try reader.read(&protocolLevel)
         case 1022: try reader.read(&hostID)
         case 1023: try reader.read(&readKeyMarks)
+        case 1024: try reader.read(&_networkID)
         case 1040: try reader.read(&problems)
         case 1050: try reader.read(&savedRecords)
         case 1060: try reader.read(&requestCount)
@@ -200,6 +208,7 @@ public struct MasterPb_Heartbeat: WireMessage {
         writer.write(1021, protocolLevel)
         writer.write(1022, hostID)
         writer.write(1023, readKeyMarks)
+        writer.write(1024, _networkID)
         writer.write(1040, problems)
         writer.write(1050, savedRecords)
         writer.write(1060, requestCount)

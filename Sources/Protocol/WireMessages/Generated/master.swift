@@ -934,6 +934,7 @@ public struct MasterPb_GetMasterConfigurationResponse: WireMessage {
     public var bootID: UInt64 = 0
     public var isCertificateExpiring = false
     public var directory = ""
+    public var givenReplication = ""
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -958,6 +959,7 @@ public struct MasterPb_GetMasterConfigurationResponse: WireMessage {
         case 1009: try reader.read(&bootID)
         case 1010: try reader.read(&isCertificateExpiring)
         case 1011: try reader.read(&directory)
+        case 1012: try reader.read(&givenReplication)
         default: reader.keep()
         }
     }
@@ -982,6 +984,7 @@ public struct MasterPb_GetMasterConfigurationResponse: WireMessage {
         writer.write(1009, bootID)
         writer.write(1010, isCertificateExpiring)
         writer.write(1011, directory)
+        writer.write(1012, givenReplication)
     }
 }
 

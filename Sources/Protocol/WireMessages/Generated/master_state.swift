@@ -12,6 +12,13 @@ public struct Stored_State: WireMessage {
     public var notes: [Stored_Note] = []
     public var legacyMembers: [Stored_ReplicaSet] = []
     public var legacyCopies: [Stored_ReplicaSet] = []
+    public var replicationChoice: Stored_ReplicationChoice {
+        get { _replicationChoice ?? .init() }
+        set { _replicationChoice = newValue }
+    }
+    public var hasReplicationChoice: Bool { _replicationChoice != nil }
+    public mutating func clearReplicationChoice() { _replicationChoice = nil }
+    private var _replicationChoice: Stored_ReplicationChoice?
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -25,6 +32,7 @@ public struct Stored_State: WireMessage {
         case 7: try reader.read(&notes)
         case 8: try reader.read(&legacyMembers)
         case 9: try reader.read(&legacyCopies)
+        case 10: try reader.read(&_replicationChoice)
         default: reader.keep()
         }
     }
@@ -38,6 +46,26 @@ public struct Stored_State: WireMessage {
         writer.write(7, notes)
         writer.write(8, legacyMembers)
         writer.write(9, legacyCopies)
+        writer.write(10, _replicationChoice)
+    }
+}
+
+/// The cluster's default replication, as the number that a superblock has.
+public struct Stored_ReplicationChoice: WireMessage {
+    public var setting: UInt32 = 0
+    public var coversExisting = false
+    public var unknownFields: [UInt8] = []
+    public init() {}
+    public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
+        switch field {
+        case 1: try reader.read(&setting)
+        case 2: try reader.read(&coversExisting)
+        default: reader.keep()
+        }
+    }
+    public func write(to writer: inout WireWriter) {
+        writer.write(1, setting)
+        writer.write(2, coversExisting)
     }
 }
 
@@ -164,6 +192,7 @@ public struct Stored_Volume: WireMessage {
     public var hasResumption: Bool { _resumption != nil }
     public mutating func clearResumption() { _resumption = nil }
     private var _resumption: Stored_Resumption?
+    public var keepsOneCopy = false
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -183,6 +212,7 @@ public struct Stored_Volume: WireMessage {
         case 13: try reader.read(&replicas)
         case 14: try reader.read(&_encodings)
         case 15: try reader.read(&_resumption)
+        case 16: try reader.read(&keepsOneCopy)
         default: reader.keep()
         }
     }
@@ -202,6 +232,7 @@ public struct Stored_Volume: WireMessage {
         writer.write(13, replicas)
         writer.write(14, _encodings)
         writer.write(15, _resumption)
+        writer.write(16, keepsOneCopy)
     }
 }
 
@@ -565,7 +596,7 @@ public struct Stored_Changes: WireMessage {
     }
 }
 
-/// One change of the catalog. It has one of the fields 1 to 4, or an old and a new record.
+/// One change of the catalog. It has one of the fields 1 to 4, or a new record, with the old one if there is any.
 public struct Stored_Change: WireMessage {
     public var putVolume: Stored_Volume {
         get { _putVolume ?? .init() }
@@ -623,6 +654,20 @@ public struct Stored_Change: WireMessage {
     public var hasNewSite: Bool { _newSite != nil }
     public mutating func clearNewSite() { _newSite = nil }
     private var _newSite: Stored_Site?
+    public var oldChoice: Stored_ReplicationChoice {
+        get { _oldChoice ?? .init() }
+        set { _oldChoice = newValue }
+    }
+    public var hasOldChoice: Bool { _oldChoice != nil }
+    public mutating func clearOldChoice() { _oldChoice = nil }
+    private var _oldChoice: Stored_ReplicationChoice?
+    public var newChoice: Stored_ReplicationChoice {
+        get { _newChoice ?? .init() }
+        set { _newChoice = newValue }
+    }
+    public var hasNewChoice: Bool { _newChoice != nil }
+    public mutating func clearNewChoice() { _newChoice = nil }
+    private var _newChoice: Stored_ReplicationChoice?
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -635,6 +680,8 @@ public struct Stored_Change: WireMessage {
         case 6: try reader.read(&_newRule)
         case 7: try reader.read(&_oldSite)
         case 8: try reader.read(&_newSite)
+        case 9: try reader.read(&_oldChoice)
+        case 10: try reader.read(&_newChoice)
         default: reader.keep()
         }
     }
@@ -647,6 +694,8 @@ public struct Stored_Change: WireMessage {
         writer.write(6, _newRule)
         writer.write(7, _oldSite)
         writer.write(8, _newSite)
+        writer.write(9, _oldChoice)
+        writer.write(10, _newChoice)
     }
 }
 
