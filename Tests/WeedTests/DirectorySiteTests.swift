@@ -119,7 +119,7 @@ import Testing
             #expect(absence?.hasPrefix("no disk is mounted at /") == true)
             #expect(absence?.contains("create \(layout.path)/use-this-disk") == true)
         }
-        for content in [DirectorySite.Content.missing, .unused] where !layout.fstab.isEmpty {
+        for content in [.missing, .unused, used(kind)] where !layout.fstab.isEmpty {
             let absence = layout.site(kind, layout.absent, content).absence(after: nil)
             #expect(absence?.contains("/disk, which is in /etc/fstab: mount it") == true)
         }
@@ -142,9 +142,9 @@ import Testing
         let record = layout.site(kind, layout.present, used(kind)).record
         let chosen = layout.site(kind, layout.absent, .unused, hasConsent: true)
         #expect(chosen.absence(after: record) == nil && chosen.absence(after: nil) == nil)
-        // The next start needs no consent, and neither does a store that has no record yet.
+        // The next start needs no consent.
         let again = layout.site(kind, layout.absent, used(kind, "new"))
-        #expect(again.absence(after: again.record) == nil && again.absence(after: nil) == nil)
+        #expect(again.absence(after: again.record) == nil)
         // Of two bound subdirectories, nothing tells which is the disk's, so a change needs consent.
         let isAmbiguous = record.boundDirectory != nil && again.record.boundDirectory != nil
         let back = layout.site(kind, layout.present, used(kind)).absence(after: again.record)

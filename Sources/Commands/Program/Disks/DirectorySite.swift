@@ -59,7 +59,8 @@ struct DirectorySite: Sendable {
         if let record, let point = lostMountPoint(of: record) {
             return "no disk is mounted at \(point): \(remedy)"
         }
-        if case .used = content { return nil }
+        // Data alone proves nothing, because a move to a new disk often leaves the original behind.
+        if case .used = content, record == self.record { return nil }
         if let declared = table?.missingMount(for: resolved) {
             return "no disk is mounted at \(MountTable.path(declared.point)), which is in "
                 + "\(declared.file): \(remedy)"
@@ -112,9 +113,12 @@ struct DirectorySite: Sendable {
 
     /// Removes the consent once the directory is in use and recorded.
     ///
-    /// If it stayed under a mount point, it would also excuse the next absence of the disk.
-    func spendConsent() {
-        guard hasConsent, case .used = content else { return }
+    /// If it stayed under a mount point, it would also excuse the next absence of the disk. Without
+    /// a record, it is the only sign that a declared mount is to be ignored.
+    func spendConsent(isRecorded: Bool = true) {
+        guard hasConsent, case .used = content,
+            isRecorded || table?.missingMount(for: resolved) == nil
+        else { return }
         try? PosixDisk().remove("\(path)/\(Self.consentName)")
     }
 }

@@ -48,8 +48,12 @@ struct ServerDirectories: Sendable {
         let records = SiteRecords(in: places.map(\.path))
         var found: [String: String] = [:]
         for (path, kind) in places {
-            found[path] = DirectorySite(path, kind).absence(
-                after: records.isCurrent(path) ? nil : records[path], volumes: volumes[path])
+            let site = DirectorySite(path, kind)
+            var record = records[path]
+            // A copy that was left behind has the id too, but not the newest record of itself.
+            record?.id = ""
+            if records.isCurrent(path) { record = site.record }
+            found[path] = site.absence(after: record, volumes: volumes[path])
         }
         // Creating a directory would also create the missing one that it is in.
         for case let inner? in [master, indexes] where found[inner] == nil {

@@ -66,7 +66,11 @@ struct SiteRecords: Sendable {
         }
         var entries = entries
         // Directories on one mount come and go together, so they could tell each other nothing.
-        for record in sites.map(\.record) where Set(points).count > 1 || self[record.path] != nil {
+        for site in sites {
+            let record = site.record
+            guard Set(points).count > 1 || site.hasConsent || self[record.path] != nil else {
+                continue
+            }
             let old = entries[record.path]
             guard old?.directory != record else { continue }
             entries[record.path] = Entry(
@@ -86,7 +90,9 @@ struct SiteRecords: Sendable {
                 failures.append(error)
             }
         }
-        if failures.isEmpty { for site in sites { site.spendConsent() } }
+        if failures.isEmpty {
+            for site in sites { site.spendConsent(isRecorded: !keepers.isEmpty) }
+        }
         return failures
     }
 }
