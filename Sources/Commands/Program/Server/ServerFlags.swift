@@ -167,7 +167,7 @@ struct MasterFlags {
             isPart ? "master.dir" : "mdir", or: isPart ? "mdir" : nil, for: .store,
             "Directory of the master's state"
                 + (isPart ? ". Default: the -dir that has it, or else the first." : "; required.")
-        )
+        ).flatMap { $0.isEmpty ? nil : $0 }
         volumeSizeLimitMB = flags.value(
             prefix + "volumeSizeLimitMB", default: 30720,
             "Volume size limit in megabytes; a larger volume accepts no new files.")
