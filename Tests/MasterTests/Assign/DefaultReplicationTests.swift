@@ -88,7 +88,7 @@ import Testing
         #expect(try verdict { $0.centers = ["d", "d", "e"] } == "suggest 101: \(tooFew)")
         #expect(try verdict { $0.slots[2] = ["ssd": 5] } == "suggest 002: \(tooFew)")
         #expect(
-            try verdict { $0.slots[2] = ["": 1] }
+            try verdict { $0.slots[2] = ["": 2] }
                 == "suggest 002: fewer than 3 machines have room for all volumes")
         #expect(try verdict { $0.isWarmingUp = true }.hasSuffix("still reconnecting"))
         #expect(try verdict { $0.flags.areComplete = false }.hasSuffix("from all masters"))

@@ -145,8 +145,9 @@ package struct ReplicationPolicy<Map: ClusterMap> {
         let capacity = map.capacity(of: server.key, diskType: diskType)
         let incoming = volumes.filter { $0.replica(on: server.key) == nil }
         let bytes = incoming.reduce(0) { $0 + ($1.members.first?.info.size ?? 0) }
+        // The copies must leave slots for new buckets, or a third machine would stop uploads.
         let hasSlots =
-            capacity.freeVolumes >= incoming.count
+            capacity.freeVolumes - incoming.count >= max(1, capacity.maxVolumes / 4)
             || map.mayAddSlots(on: server.key, diskType: diskType)
         return !capacity.isClosed && capacity.maxVolumes > 0 && hasSlots
             && (capacity.freeBytes ?? .max) >= bytes
