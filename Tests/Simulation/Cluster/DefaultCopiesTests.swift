@@ -22,7 +22,11 @@ import Testing
                     machine.crash()
                     machine.start(after: world.pick(1...2000) * millisecond)
                 }
-                for id in ids { _ = try world.attempt(0, in: id, on: world.pick(0...2)) }
+                for id in ids {
+                    let number = world.pick(0...2)
+                    guard world.machines[number].server?.volumes[id] != nil else { continue }
+                    _ = try world.attempt(0, in: id, on: number)
+                }
             }
             for id in ids { try world.waitForOrder(id, on: [0, 1, 2]) }
         }
