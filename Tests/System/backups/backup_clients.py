@@ -53,7 +53,7 @@ class Unattended(unittest.TestCase):
         # Filters belong to a thread.
         with ThreadPoolExecutor(1) as thread:
             thread.submit(unit_filter.apply, SERVICE).result()
-            for line in re.findall(r"^ExecStart(?:Pre)?=(.*)$", text, re.MULTILINE):
+            for line in re.findall(r"^ExecStart(?:Pre)?=-?(.*)$", text, re.MULTILINE):
                 command = shlex.split(line.replace("${WEED_DIR}", variables["WEED_DIR"]))
                 thread.submit(subprocess.run, command, env=variables, capture_output=True, check=True).result()
         self.cluster.run("restore", "-verify", "-dir=" + variables["WEED_DIR"])

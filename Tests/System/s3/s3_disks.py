@@ -11,6 +11,7 @@
     growth       encoded and replicated data spreads over machines that join
     late_master  `weed volume` creates no directory that a master which starts with it remembers
     late_disks   without -eachDisk, a server waits for its only disk, serves without one of two, and takes each up
+    left_behind  the original of a store that was copied to a new disk is not served while that disk is away
     late_state   a server with peers serves its other disk while that of its master's state is away
     odd_mounts   a container's bare mount point is told from a new disk, and so is a new disk after a subvolume
     stored       the machine of release 0.7 starts, and knows which of its disks is missing
@@ -424,6 +425,20 @@ def late_disks(lab, random):
 
 
 @needs_disks()
+def left_behind(lab, _):
+    disk = Movable(lab, "disk")
+    node = plain_machine(lab, [disk.path])
+    (state := lab.base / "service").mkdir()
+    node.words[:0] = ["env", f"STATE_DIRECTORY={state}"]
+    disk.unmount(), lab.boot(node), node.s3.put("pics"), node.s3.put("pics/a", b"old"), node.terminate()
+    run(["cp", "-a", f"{disk.path}/.", str(disk.shelf)]), disk.mount()
+    lab.boot(node), lab.healthy(), node.s3.put("pics/a", b"new"), node.terminate()
+    disk.unmount(), node.start(), lab.says(f"no disk is mounted at {disk.path}", code=1)
+    disk.mount(), lab.healthy()
+    check(node.s3.get("pics/a") == b"new", "the original is served")
+
+
+@needs_disks()
 def late_state(lab, _):
     first, second = Movable(lab, "first"), Movable(lab, "second")
     others = [lab.node("master", lab.free_port()) for _ in range(2)]
@@ -534,4 +549,4 @@ def life(lab, random):
 if __name__ == "__main__":
     CAN_MOUNT = enter_private_mounts()
     run_scenarios("s3-disks", __doc__, [refusals, processes, swaps, crowded, mirror, odd_disks, conversion, growth, late_master,
-                                        late_disks, late_state, odd_mounts, stored, life], Machines)
+                                        late_disks, left_behind, late_state, odd_mounts, stored, life], Machines)
