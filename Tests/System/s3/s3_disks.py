@@ -12,6 +12,7 @@
     late_master  `weed volume` creates no directory that a master which starts with it remembers
     late_disks   without -eachDisk, a server waits for its only disk, serves without one of two, and takes each up
     left_behind  the original of a store that was copied to a new disk is not served while that disk is away
+    detached     no new volume goes under the mount point of a disk that is unmounted while the server runs
     late_state   a server with peers serves its other disk while that of its master's state is away
     odd_mounts   a container's bare mount point is told from a new disk, and so is a new disk after a subvolume
     stored       the machine of release 0.7 starts, and knows which of its disks is missing
@@ -439,6 +440,17 @@ def left_behind(lab, _):
 
 
 @needs_disks()
+def detached(lab, _):
+    disk = Movable(lab, "disk")
+    node = lab.machine([disk.path])
+    node.words = [word for word in node.words if word != "-eachDisk"]
+    lab.boot(node), lab.healthy()
+    run(["umount", "--lazy", str(disk.path)])
+    lab.request(lab.masters[0].port, "/vol/grow?count=1")
+    disk.check_untouched()
+
+
+@needs_disks()
 def late_state(lab, _):
     first, second = Movable(lab, "first"), Movable(lab, "second")
     others = [lab.node("master", lab.free_port()) for _ in range(2)]
@@ -549,4 +561,4 @@ def life(lab, random):
 if __name__ == "__main__":
     CAN_MOUNT = enter_private_mounts()
     run_scenarios("s3-disks", __doc__, [refusals, processes, swaps, crowded, mirror, odd_disks, conversion, growth, late_master,
-                                        late_disks, left_behind, late_state, odd_mounts, stored, life], Machines)
+                                        late_disks, left_behind, detached, late_state, odd_mounts, stored, life], Machines)
