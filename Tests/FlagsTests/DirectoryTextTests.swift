@@ -42,7 +42,8 @@ import Testing
         ("-dir=/d1,http://node2/d", "is an address"), ("-mdir=/a,/b", "one directory"),
         ("-mdir=s3://offsite/x", "./s3://offsite/x"), ("-out=me@host:backup", "is an address"),
         ("-out=s3:10.0.0.11:9000/x", "is an address"), ("-out=file:///srv/x", "itself, /srv/x"),
-        ("-out=day{1..2}", "one directory"),
+        ("-out=day{1..2}", "one directory"), ("-out=nas10:22/x", "is an address"),
+        ("-out=10.0.0.10:90/b", "is an address"),
     ])
     func aRefusalNamesTheFormThatWorks(word: String, advice: String) {
         let text = outcome(word)

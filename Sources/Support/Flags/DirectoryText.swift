@@ -11,7 +11,7 @@ enum DirectoryText {
     static func flaw(asAddress path: String) -> String? {
         guard path.contains(":"), path.contains(/^(?:[\w.-]+@)?[\w.+-]+:/),
             // The colon of a time, as in `backup-2027-01-09T10:30`, is part of a name.
-            !path.contains(/^[^:]*\d\d:\d\d(?!\d)/)
+            !path.contains(/^(?:[^:]*[T_-])?\d\d:\d\d(?!\d)/)
         else { return nil }
         if path.hasPrefix("file:///") {
             return "is a URL: write the path itself, \(String(path.dropFirst(7)).shellWord)"
