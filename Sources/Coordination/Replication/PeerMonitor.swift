@@ -6,6 +6,10 @@ import Locks
 /// it is new, and when replicating a write or delete to it fails. Checks repeat until one succeeds.
 final class PeerMonitor: Sendable {
     static let interval = Duration.seconds(2)
+    /// For how long a failing server is still checked after it has ceased to be a peer.
+    ///
+    /// The leader excludes such a server because of the report, and would take it back without one.
+    private static let memory = Duration.seconds(86_400)
 
     private struct Watch {
         /// The error of the first failed check.
@@ -13,6 +17,8 @@ final class PeerMonitor: Sendable {
         /// Later errors do not replace it, because each new text would be another status change for
         /// the leader to process.
         var failure: String?
+        /// When the server was last a peer, as far as a check has noticed.
+        var peerAt: Duration?
         /// A sequence number that invalidates the timers of earlier checks.
         var round = 0
         var isChecking = false
@@ -22,15 +28,19 @@ final class PeerMonitor: Sendable {
 
     private let environment: any ReplicaEnvironment
     private let watches = Mutex<[String: Watch]>([:])
+    private let isStopped = Atomic(false)
 
     init(_ environment: any ReplicaEnvironment) { self.environment = environment }
 
     /// The error of each failing peer, by `host:port`.
     var failures: [String: String] { watches.withLock { $0.compactMapValues(\.failure) } }
 
+    /// Lets each series of checks end with its current one.
+    func stop() { isStopped.store(true, ordering: .relaxed) }
+
     /// Starts checking a peer after a failed change, unless it is already being checked.
     ///
-    /// The checks end when `isPeer` no longer holds.
+    /// The checks end some time after `isPeer` has ceased to hold.
     func suspect(_ peer: String, while isPeer: @escaping @Sendable () -> Bool) {
         if watches.withLock({ $0[peer] == nil }) { check(peer, while: isPeer) }
     }
@@ -47,17 +57,22 @@ final class PeerMonitor: Sendable {
         }
         guard !isBusy else { return }
         environment.check(peer) { [self] failure in
-            finish(peer, failure.flatMap { isPeer() ? $0 : nil }, while: isPeer)
+            finish(peer, failure, while: isPeer)
         }
     }
 
     private func finish(
         _ peer: String, _ failure: String?, while isPeer: @escaping @Sendable () -> Bool
     ) {
+        let now = environment.now
+        let isStillPeer = failure != nil && isPeer()
         let (old, new) = watches.withLock { watches in
             let old = watches[peer] ?? Watch()
+            let peerAt = isStillPeer ? now : old.peerAt ?? now
+            let isOver =
+                failure == nil || isStopped.load(ordering: .relaxed) || now - peerAt >= Self.memory
             let kept = old.isOutdated ? old.failure : old.failure ?? failure
-            watches[peer] = failure == nil ? nil : Watch(failure: kept, round: old.round)
+            watches[peer] = isOver ? nil : Watch(failure: kept, peerAt: peerAt, round: old.round)
             return (old, watches[peer])
         }
         if old.failure != new?.failure { environment.statusChanged() }

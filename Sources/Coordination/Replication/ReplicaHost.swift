@@ -104,12 +104,11 @@ package final class ReplicaHost: Sendable {
 
     /// Returns whether the server at `url` hosts another member of a local volume.
     func isPeer(_ url: String) -> Bool {
-        !isStopping.load(ordering: .sequentiallyConsistent)
-            && table.withLock { $0.replicas }.values.contains { replica in
-                replica.state.withLock {
-                    $0.status.isWitness && !$0.isUnmanaged && $0.peers.contains(url)
-                }
+        table.withLock { $0.replicas }.values.contains { replica in
+            replica.state.withLock {
+                $0.status.isWitness && !$0.isUnmanaged && $0.peers.contains(url)
             }
+        }
     }
 
     /// Records in an unreplicated volume's `.replica` file which data directory holds the volume.
@@ -166,6 +165,7 @@ package final class ReplicaHost: Sendable {
     package func stopWaiting() {
         leaveCluster()
         isStopping.store(true, ordering: .sequentiallyConsistent)
+        monitor.stop()
         let replicas = table.withLock { Array($0.replicas.values) }
         for replica in replicas.sorted(by: { $0.volume.id < $1.volume.id }) {
             replica.change { _ in }

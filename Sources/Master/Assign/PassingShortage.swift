@@ -15,6 +15,7 @@ struct PassingShortage {
 
     private let topology: Topology
     private let layout: LayoutKey
+    private let candidates: Candidates
     /// Whether this process also runs a volume server, which will connect even if it never has
     /// before.
     private let expectsOwnServer: Bool
@@ -28,62 +29,39 @@ struct PassingShortage {
     init(_ topology: Topology, layout: LayoutKey, expectsOwnServer: Bool = false) {
         self.topology = topology
         self.layout = layout
+        candidates = Candidates(topology, layout)
         self.expectsOwnServer = expectsOwnServer
     }
 
     /// Why the shortage is temporary; `nil` if nothing is known that would make room.
-    var cause: String? { serverCause ?? creationCause ?? volumeCause }
+    var cause: String? { serverCause ?? candidates.reason(.reservation) ?? volumeCause }
 
     /// The cause if a server is away, or on its way.
     var serverCause: String? { connectedCause ?? disconnectedCause }
 
-    /// The servers that get no replicas because they cannot exchange changes with another, with the reasons.
-    var unlinkedServers: [ServerKey: String] {
-        layout.replication.copies > 1 ? PeerFailure.serversToAvoid(in: topology) : [:]
-    }
-
-    /// The cause if volumes that are being created have reserved a server's last slots.
-    ///
-    /// A server without `-max` offers only a few slots at a time, and adds more as they are taken.
-    private var creationCause: String? {
-        servers.first { $0.free(layout.diskType) == 0 && $0.hasSlotSoon(layout.diskType) }
-            .map { "\($0.url) is creating other volumes" }
-    }
-
-    private var servers: [ServerNode] {
-        topology.servers.values.filter { $0.maxVolumes[layout.diskType] != nil }
-    }
-
-    /// The cause if a volume server is starting, stopping or silent.
     private var connectedCause: String? {
         if expectsOwnServer, topology.servers.isEmpty {
             return "the volume server has not connected yet"
         }
-        if let lost = servers.first(where: { $0.ownDiskFailure != nil }),
-            servers.count(where: { $0.ownDiskFailure == nil }) < layout.replication.copies
-        {
-            return "the disk of \(lost.path(0)) at \(lost.url) is out of service"
+        let loading = candidates.servers.map(\.node).first {
+            $0.isLoading || $0.absences.values.contains(.opening)
         }
-        for server in servers {
-            if server.isLeaving { return "\(server.url) is stopping" }
-            if server.isSilent { return "\(server.url) is not responding" }
-            if server.isLoading || server.absences.values.contains(.opening) {
-                return "\(server.url) is opening volumes"
-            }
-        }
-        return nil
+        return diskCause ?? candidates.reason(.contact) ?? candidates.reason(.failure)
+            ?? loading.map { "\($0.url) is opening volumes" }
     }
 
-    /// The cause if a known server is disconnected.
-    ///
-    /// The catalog does not record disk types, so any such server may have the wanted one.
+    /// The cause if a disk has failed, unless enough other servers work and are only full.
+    private var diskCause: String? {
+        let reduced = topology.allowsFewerReplicas ? layout.replication.withOneFewer : nil
+        let working = candidates.servers.count { $0.hindrance?.kind != .disk }
+        return working < (reduced ?? layout.replication).copies ? candidates.reason(.disk) : nil
+    }
+
     private var disconnectedCause: String? {
-        let hasOthers = servers.count >= layout.replication.copies
-        let away = topology.catalog.directories.values.lazy.filter { row in
+        let hasOthers = candidates.servers.count >= layout.replication.copies
+        let away = candidates.absent.filter { row in
             let seconds = row.lastSeen == 0 ? 0 : topology.now - min(topology.now, row.lastSeen)
-            return (!hasOthers || seconds < Self.returnSeconds)
-                && topology.serverKey(row.serverID) == nil
-                && topology.servers.keys(at: row.url).isEmpty
+            return !hasOthers || seconds < Self.returnSeconds
         }
         let urls = Set(away.map(\.url)).sorted()
         guard !urls.isEmpty else { return nil }

@@ -2,10 +2,9 @@ import Allocation
 import Cluster
 import Model
 
-/// Decides whether a layout takes new files with one replica fewer, because a server is out.
+/// Decides whether a layout takes new files with one replica fewer, because a server cannot take its own.
 ///
-/// A server is *out* if it is away, or if it takes no replicas, as when its disk is full or
-/// read-only. A server without free slots is not out, because the operator has set that limit.
+/// The reason does not matter, except that a cluster whose servers all fill up is never reduced.
 ///
 /// The volumes keep their replication setting, so they get the missing replica when the server
 /// returns. If only one of a machine's ``DiskServers`` is left, it takes files alone, but only after
@@ -20,29 +19,21 @@ struct ReducedPlacement {
         if full.copies > 1, isDegraded, topology.whyImpossible(full) == nil { return .single }
         guard topology.allowsFewerReplicas, let reduced = full.withOneFewer
         else { return nil }
-        let shortage = PassingShortage(topology, layout: layout)
-        let unlinked = shortage.unlinkedServers
-        let open = topology.servers.values.filter {
-            $0.hasSlotSoon(layout.diskType) && unlinked[$0.key] == nil
-        }
-        let fitsFully = full.fit(open.compactMap(\.facts?.location)) >= full.copies
-        if fitsFully { return nil }
-        let isServerOut =
-            !unlinked.isEmpty || shortage.serverCause != nil || hasClosedServer(beside: reduced)
-        // A setting that the cluster could not meet even with all its servers is not reduced.
-        guard isServerOut, topology.whyImpossible(full) == nil else { return nil }
-        return reduced
+        let candidates = Candidates(topology, layout)
+        guard !full.fits(on: candidates.able(despite: [.reservation])), candidates.couldMeet(full)
+        else { return nil }
+        guard full.fits(on: candidates.able(despite: [.reservation, .room])) else { return reduced }
+        let roomy = candidates.able(despite: [.reservation]).filter(hasPlentyOfRoom)
+        return reduced.fits(on: roomy) ? reduced : nil
     }
 
-    /// Returns whether a server takes no replicas while the others have plenty of room.
-    ///
-    /// The others must have room, so that a cluster whose disks all fill up together is never
-    /// reduced.
-    private func hasClosedServer(beside reduced: ReplicaPlacement) -> Bool {
-        let servers = topology.servers.values.filter { $0.maxVolumes[layout.diskType] != nil }
-        guard servers.contains(where: { $0.isClosed(layout.diskType) }) else { return false }
-        let roomy = servers.filter { !$0.roomyDisks(layout.diskType).isEmpty }
-        return reduced.fit(roomy.compactMap(\.facts?.location)) == reduced.copies
+    /// Returns whether a server is far from both its limits, that of its space and that of its slots.
+    private func hasPlentyOfRoom(_ server: ServerNode) -> Bool {
+        let type = layout.diskType
+        let slots = server.maxVolumes[type] ?? 0
+        let hasSlots =
+            (slots - server.takenSlots(type)) * 5 > slots || UsableSpace.mayAddSlots(server, type)
+        return hasSlots && !server.roomyDisks(type).isEmpty
     }
 
     /// Whether the operator has let the last working disk take files alone.

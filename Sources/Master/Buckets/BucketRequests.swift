@@ -139,10 +139,7 @@ struct BucketRequests {
             do throws(Refusal) {
                 _ = try core.previewPlacement(plan)
             } catch {
-                let cause = core.shared.withLock { shared in
-                    let shortage = PassingShortage(shared, layout: plan.layout)
-                    return shortage.cause ?? shortage.unlinkedServers.values.min()
-                }
+                let cause = core.shared.withLock { PassingShortage($0, layout: plan.layout).cause }
                 let reason =
                     cause ?? core.topology.whyImpossible(plan.layout.replication)
                     ?? error.text.split(separator: "\n").joined(separator: "; ")

@@ -31,8 +31,8 @@ package protocol VolumeServerPeer: Sendable {
     /// Returns the server's software version, or `nil` if the call fails.
     func version(timeout: Duration) async -> String?
 
-    /// Returns whether the server answers a call that touches no disk.
-    func answersPing(within timeout: Duration) async -> Bool
+    /// Returns whether the server answers a call that touches no disk, and can call `master`.
+    func exchangesPings(with master: PeerAddress, within timeout: Duration) async -> Bool
 
     /// Has the server read a file of its own replica and verify the checksum.
     func stat(_ key: NeedleKey, in volume: VolumeName) async -> FileStatus

@@ -41,88 +41,12 @@ package struct GrowthPlan: Sendable {
     }
 }
 
-/// The servers chosen for the replicas of one new volume.
-struct PlannedVolume: Sendable {
-    var servers: [ServerKey]
-}
-
 extension MasterShared {
-    /// Chooses servers for up to `count` volumes, and reserves a volume slot on each.
-    ///
-    /// Servers that failed recently are chosen only if no other placement fits.
-    mutating func place(
-        _ plan: GrowthPlan, count: Int, now: ContinuousClock.Instant
-    ) -> (volumes: [PlannedVolume], refusal: PlacementRefusal?) {
-        for key in topology.servers.values.filter({ $0.avoidedUntil.map { $0 <= now } ?? false })
-            .map(\.key)
-        {
-            topology.withServer(key) { $0.avoidedUntil = nil }
-        }
-        var avoids = topology.servers.values.contains { $0.avoidedUntil != nil }
-        var placement = placement(plan, avoids: avoids)
-        var planned: [PlannedVolume] = []
-        while planned.count < count {
-            do {
-                let keys = try placement.choose(random: &picks)
-                placement.take(keys)
-                for key in keys {
-                    topology.withServer(key) { $0.reserve(plan.layout.diskType) }
-                }
-                planned.append(PlannedVolume(servers: keys))
-            } catch {
-                guard avoids else { return (planned, error) }
-                avoids = false
-                placement = self.placement(plan, avoids: false)
-            }
-        }
-        return (planned, nil)
-    }
-
-    private func placement(_ plan: GrowthPlan, avoids: Bool) -> Placement {
-        let disk = plan.layout.diskType
-        let node = PlacementConstraint(node: plan.constraint.node)
-        let failing = PassingShortage(topology, layout: plan.layout).unlinkedServers
-        // One size for all servers keeps their rooms in proportion to their bytes.
-        let sizes = topology.servers.values.compactMap { $0.preferredVolumeSize(disk) }
-        let volumeSize = min(topology.volumeSizeLimit, sizes.max() ?? .max)
-        let needsSlot = ReplicaNeeds.takesSlot(in: plan.layout.collection)
-        let candidates = topology.servers.values.map { server in
-            var obstacle = failing[server.key]
-            if plan.sparesFullDisks, server.isNearlyFull(disk) {
-                obstacle = "\(server.url) has too little free space"
-            }
-            if plan.excluded.contains(server.url) { obstacle = "\(server.url) was excluded" }
-            if let space = server.diskSpace[disk]?.free, space < plan.bytes {
-                obstacle = "\(server.url) has only \(Quantity.size(space)) free"
-            }
-            if !needsSlot, server.usableBytes(disk) == 0 { obstacle = server.whyFull(disk) }
-            obstacle =
-                ReplicaNeeds.objection(
-                    to: server, at: server.url, holding: plan.layout.collection, topology.catalog)
-                ?? obstacle
-            let free = obstacle == nil ? server.free(disk, needsSlot: needsSlot) : 0
-            let isOut = avoids && server.avoidedUntil != nil
-            return PlacementCandidate(
-                key: server.key, url: server.url, dataCenter: server.dataCenter,
-                rack: server.rack, free: isOut ? 0 : free,
-                isNamed: topology.matches(server, node),
-                state: obstacle
-                    ?? (free == 0 || server.avoidedUntil != nil ? server.whyFull(disk) : ""),
-                host: server.facts?.host ?? "",
-                room: server.usableBytes(disk).map { $0 / Double(max(1, volumeSize)) })
-        }
-        return Placement(
-            candidates, replication: plan.placement, constraint: plan.constraint)
-    }
-
-    /// Makes placement avoid a server that failed to create a volume.
-    mutating func avoid(
-        _ key: ServerKey, _ reason: String, until: ContinuousClock.Instant
-    ) {
-        topology.withServer(key) {
-            $0.avoidedUntil = until
-            $0.avoidedFor = reason
-        }
+    /// See ``Topology/place(_:count:random:)``.
+    mutating func place(_ plan: GrowthPlan, count: Int)
+        -> (volumes: [PlannedVolume], refusal: PlacementRefusal?)
+    {
+        topology.place(plan, count: count, random: &picks)
     }
 }
 
@@ -226,7 +150,7 @@ extension MasterShared {
             layout: layout, volumes: volumeCount(for: layout, asked: count), sparesFullDisks: true)
         // No request is at hand, so the new volumes are for the same clients as their siblings.
         let siblings = topology.layouts.find(layout).map { topology.layouts[$0].volumes } ?? []
-        plan.isReplicationNamed = siblings.contains { topology.singleCopyVolumes[$0] == false }
+        plan.isReplicationNamed = siblings.contains { topology.singleCopyVolumes[$0] == .requested }
         plan.placement = topology.placement(of: layout)
         return plan
     }

@@ -21,8 +21,6 @@ package struct GrowthReport: Sendable {
 package struct VolumeCreator: Sendable {
     /// The maximum number of volumes of one plan that are created concurrently.
     private static let parallelism = 4
-    /// How long placement avoids a server that failed to create a volume.
-    private static let avoidance = Duration.seconds(10)
     private static let retryDelay = Duration.milliseconds(100)
 
     let configuration: MasterConfiguration
@@ -43,9 +41,7 @@ package struct VolumeCreator: Sendable {
         guard report.failure == nil else { return report }
         for (round, limit) in configuration.allocationTimeouts.enumerated() {
             let missing = plan.volumes - report.volumes
-            let (planned, refusal) = shared.withLock {
-                $0.place(plan, count: missing, now: .now)
-            }
+            let (planned, refusal) = shared.withLock { $0.place(plan, count: missing) }
             guard let executor = shared.executor else {
                 for volume in planned { release(volume, plan.layout) }
                 report.failure = "this master lost leadership"
@@ -61,6 +57,7 @@ package struct VolumeCreator: Sendable {
                 progress()
             }
             guard let failure else {
+                if refusal == nil, report.volumes < plan.volumes { continue }
                 if refusal == nil { report.failure = nil }
                 break
             }
@@ -157,6 +154,7 @@ package struct VolumeCreator: Sendable {
             return "cannot create volume \(id): \(error)"
         }
         return shared.withLock { shared in
+            shared.topology.noteCreation(of: volume, by: job)
             // A failed job counts as a success if clients can already use the volume, because the
             // scheduler finishes the remaining work.
             if job.state == .done || shared.topology.volumes[id] != nil {
@@ -165,7 +163,6 @@ package struct VolumeCreator: Sendable {
             }
             let error = job.state == .stopped ? "its job was stopped" : job.error
             guard let key = job.failedServer else { return "cannot create volume \(id): \(error)" }
-            shared.avoid(key, error, until: .now + Self.avoidance)
             if let link = shared.topology.servers[key]?.link {
                 shared.leader?.failedCreation = FailedCreation(
                     server: key, link: link, reason: error)
@@ -175,10 +172,6 @@ package struct VolumeCreator: Sendable {
     }
 
     private func release(_ volume: PlannedVolume, _ layout: LayoutKey) {
-        shared.withLock { shared in
-            for key in volume.servers {
-                shared.topology.withServer(key) { $0.release(layout.diskType) }
-            }
-        }
+        shared.withLock { $0.topology.release(volume, of: layout) }
     }
 }

@@ -1,3 +1,4 @@
+import Allocation
 import Cluster
 import Log
 package import Model
@@ -13,6 +14,8 @@ import WireMessages
 package final class FollowerPoll: Sendable {
     /// The time between two polls, and the timeout of each call.
     static let interval = Duration.seconds(3)
+    /// The time until the poll that confirms that another master should lead.
+    private static let recheck = Duration.milliseconds(500)
 
     /// One follower's answer.
     package struct Report: Sendable {
@@ -22,8 +25,8 @@ package final class FollowerPoll: Sendable {
         var directory = ""
         /// What is wrong with its `-mdir`, if anything.
         package internal(set) var directoryProblem: String?
-        /// Its ``MasterCore/serverContacts``.
-        var serverContacts: UInt64 = 0
+        /// Its result, if the poll has asked for a survey and its release takes one.
+        var survey: MachineSurvey?
         /// The seconds by which its clock is ahead of this master's; 0 if they agree.
         var clockLead: Int64 = 0
         /// Whether it says that it is the leader.
@@ -54,19 +57,29 @@ package final class FollowerPoll: Sendable {
         return flags
     }
 
-    /// Polls while `core` leads, and hands over if volume servers reach only the followers.
+    /// Polls while `core` leads, and hands over if a follower can work with more machines.
     ///
     /// A master that its disk has stopped learns the leader in this way, so that it can still forward requests.
-    func run(_ core: MasterCore, over channels: PeerChannels) async {
+    func run(_ core: MasterCore, over channels: PeerChannels, _ surveyor: Surveyor) async {
         var isolation = LeaderIsolation()
         var term: Term?
-        while (try? await Task.sleep(for: FollowerPoll.interval)) != nil {
+        var hasSurveyed = false
+        while (try? await Task.sleep(for: isolation.candidate == nil ? Self.interval : Self.recheck))
+            != nil
+        {
             let status = core.masters.view.raftStatus
-            if exchange(&term, with: status.term) != status.term { isolation = LeaderIsolation() }
+            if exchange(&term, with: status.term) != status.term || !core.isLeading {
+                isolation = LeaderIsolation()
+            }
             let followers = status.membership.members.filter { $0.id != status.node }
+            let isDue = !hasSurveyed || isolation.candidate != nil
+            let machines = followers.isEmpty ? nil : Self.machinesToSurvey(core, isDue: isDue)
+            hasSurveyed = machines != nil
+            async let own =
+                machines == nil ? nil : await surveyor.survey(machines?.map(\.id) ?? [], from: core)
             // Without a leader, every master asks, since a full disk may be the reason.
             let asks = core.isLeading || status.leader == nil
-            let answers = await ask(asks ? followers : [], core, channels)
+            let answers = await ask(asks ? followers : [], surveying: machines, core, channels)
             let isDisabled = status.stopped != nil && core.ownReport.directoryProblem != nil
             let leader = followers.first { isDisabled && answers[$0.id]?.isLeader == true }
             if core.masters.setPolledLeader(leader) { core.handleRaftStatus() }
@@ -75,32 +88,55 @@ package final class FollowerPoll: Sendable {
                 $0.topology.replicationFlags = replicationFlags(
                     beside: core.configuration, core.raftStatus)
             }
-            let voters = answers.filter { status.membership.isVoter($0.key) }
-            let successor = isolation.successor(
-                own: core.serverContacts.load(ordering: .relaxed),
-                followers: voters.mapValues(\.serverContacts))
-            guard let successor, let address = answers[successor]?.address else { continue }
-            core.logger.warning(
-                "volume servers reach another master but not this one: transferring leadership",
-                metadata: ["master": address])
-            do throws(ProposalError) {
-                try await core.consensus.transfer(to: successor)
-            } catch {
-                core.logger.warning("leadership not transferred", metadata: ["reason": "\(error)"])
+            guard let machines, let own = await own else { continue }
+            let fit = core.raftStatus.progress.filter {
+                $0.isAlive && !$0.isStalled && status.membership.isVoter($0.id)
             }
+            let successor = isolation.successor(
+                to: own, followers: fit.compactMap { answers[$0.id]?.survey },
+                isAlone: answers.isEmpty && !fit.isEmpty, machines: machines)
+            if let successor { await Self.handOver(core, to: successor, answers) }
+        }
+    }
+
+    /// Returns the machines if the leader is to survey them now: at every other poll, or while one is out.
+    private static func machinesToSurvey(_ core: MasterCore, isDue: Bool) -> [DirectoryRow]? {
+        guard core.isLeading else { return nil }
+        let topology = core.topology
+        let machines = MachineSurvey.machines(in: topology.catalog, now: topology.now)
+        let isAnyOut = machines.contains { topology.server(holding: $0.id)?.isSilent != false }
+        return isDue || isAnyOut ? machines : nil
+    }
+
+    private static func handOver(
+        _ core: MasterCore, to successor: LeaderIsolation.Successor, _ answers: [NodeID: Report]
+    ) async {
+        let id: NodeID? = if case .master(let id) = successor { id } else { nil }
+        core.logger.warning(
+            "some machines cannot work with this master: transferring leadership",
+            metadata: ["master": id.flatMap { answers[$0]?.address } ?? "any"])
+        do throws(ProposalError) {
+            try await core.consensus.transfer(to: id)
+        } catch {
+            core.logger.warning("leadership not transferred", metadata: ["reason": "\(error)"])
         }
     }
 
     /// Returns the answers of `followers`; one that does not respond keeps its last known report.
-    private func ask(_ followers: [Member], _ core: MasterCore, _ channels: PeerChannels) async
-        -> [NodeID: Report]
-    {
+    private func ask(
+        _ followers: [Member], surveying machines: [DirectoryRow]?, _ core: MasterCore,
+        _ channels: PeerChannels
+    ) async -> [NodeID: Report] {
+        let request = MasterPb_GetMasterConfigurationRequest.with {
+            $0.wantsSurvey = machines != nil
+            $0.surveyedDirectories = machines?.map(\.id.bits) ?? []
+        }
         let answers = await withTaskGroup(of: (NodeID, Report?).self) { group in
             for follower in followers {
                 guard let address = core.configuration.master(follower.address) else { continue }
                 let target = address.expecting(Hexadecimal.text(follower.id))
                 group.addTask {
-                    let report = await FollowerPoll.report(of: target, channels)
+                    let report = await Self.report(of: follower.id, at: target, request, channels)
                     return (follower.id, report)
                 }
             }
@@ -113,11 +149,13 @@ package final class FollowerPoll: Sendable {
         return answers
     }
 
-    private static func report(of follower: PeerAddress, _ channels: PeerChannels) async -> Report?
-    {
+    private static func report(
+        of id: NodeID, at follower: PeerAddress, _ request: MasterPb_GetMasterConfigurationRequest,
+        _ channels: PeerChannels
+    ) async -> Report? {
         let before = Int64(clamping: WallClock.seconds)
         let response = try? await channels.call(
-            follower, timeout: interval, MasterPb_Seaweed.getMasterConfiguration, .init())
+            follower, timeout: interval, MasterPb_Seaweed.getMasterConfiguration, request)
         let after = Int64(clamping: WallClock.seconds)
         // The follower read its clock at some moment of the call.
         let lead =
@@ -130,7 +168,11 @@ package final class FollowerPoll: Sendable {
                     hasFailedReload: $0.isReloadFailing,
                     hasExpiringCertificate: $0.isCertificateExpiring), directory: $0.directory,
                 directoryProblem: $0.directoryProblem.isEmpty ? nil : $0.directoryProblem,
-                serverContacts: $0.serverContacts,
+                survey: $0.isSurvey
+                    ? MachineSurvey(
+                        master: id, host: follower.host,
+                        reached: Set($0.reachedDirectories.map { DirectoryID(bits: $0) }),
+                        unreachedMasters: Set($0.unreachedMasters)) : nil,
                 clockLead: abs(lead) > ClockTrust.tolerance ? lead : 0,
                 isLeader: PeerAddress($0.leader)?.http == follower.http,
                 givenReplication: $0.givenReplication.isEmpty

@@ -1,62 +1,71 @@
+import Allocation
+import Model
 import Raft
 
-/// Decides when a leader that no volume server reaches hands over to a master that they do reach.
+/// Decides when a leader hands over to a master that can work with more machines.
 ///
-/// Every master counts its contacts with volume servers: heartbeats, and the requests with which
-/// they look for the leader. The leader compares the counts at each poll of its followers.
-///
-/// Leadership cannot flap. If all volume servers are down, no count rises. A successor was chosen
-/// because its count rises, and that keeps it from handing over in turn.
+/// All masters take the same ``MachineSurvey``, whose result does not depend on who leads. A
+/// successor therefore finds no reason to hand back, and a machine that is down changes nothing.
 struct LeaderIsolation {
-    /// The number of polls without a contact before the followers' counts are noted.
-    ///
-    /// These polls span a heartbeat interval. Contacts from before then may come from servers that
-    /// have stopped since.
-    static let silentPolls = 2
-    /// The number of later polls in which a follower's count must rise.
-    ///
-    /// One is not enough, because a starting server reaches a follower a moment before the leader.
-    static let risingPolls = 2
-
-    private struct Follower {
-        var contacts: UInt64
-        var rises = 0
-        var gained: UInt64 = 0
+    /// The master that should lead instead.
+    enum Successor: Equatable {
+        case master(NodeID)
+        /// The leader reaches no master to ask, and any other can only do better.
+        case any
     }
 
-    private var own: UInt64?
-    private var silence = 0
-    private var followers: [NodeID: Follower] = [:]
+    /// The result of the previous survey, which the next one has to confirm.
+    private(set) var candidate: Successor?
 
-    /// Takes the counts of one poll, and returns the follower that should lead, if any.
+    /// Takes the results of one survey of `machines`, and returns the successor once two agree.
     ///
-    /// `counts` has the voters that responded. After a result, the observation starts anew.
-    mutating func successor(own contacts: UInt64, followers counts: [NodeID: UInt64]) -> NodeID? {
-        guard exchange(&own, with: contacts) == contacts else {
-            silence = 0
-            followers = [:]
+    /// `followers` has the voters that are fit to lead and have taken the survey. `isAlone` means
+    /// that no follower has responded, although Raft reaches them.
+    mutating func successor(
+        to own: MachineSurvey, followers: [MachineSurvey], isAlone: Bool, machines: [DirectoryRow]
+    ) -> Successor? {
+        let found =
+            isAlone
+            ? Self.blindChoice(own, machines) : Self.choice(own, followers, machines)
+        guard found != nil, candidate != nil else {
+            candidate = found
             return nil
         }
-        silence += 1
-        guard silence >= LeaderIsolation.silentPolls else { return nil }
-        for (id, count) in counts {
-            var follower = followers[id] ?? Follower(contacts: count)
-            // The count of a follower that has restarted falls.
-            if count > follower.contacts {
-                follower.rises += 1
-                follower.gained &+= count - follower.contacts
-            }
-            follower.contacts = count
-            followers[id] = follower
+        candidate = nil
+        return found
+    }
+
+    private static func blindChoice(_ own: MachineSurvey, _ machines: [DirectoryRow]) -> Successor?
+    {
+        let others = machines.filter { !own.isOnMachine(of: $0) }
+        let unreached = others.count { !own.reached.contains($0.id) }
+        return unreached * 2 > others.count ? .any : nil
+    }
+
+    private static func choice(
+        _ own: MachineSurvey, _ followers: [MachineSurvey], _ machines: [DirectoryRow]
+    ) -> Successor? {
+        let all = [own] + followers
+        let ranked = followers.map { (score: score(of: $0, among: all, machines), id: $0.master) }
+        guard let best = ranked.max(by: { ($0.score, $1.id) < ($1.score, $0.id) }),
+            best.score > score(of: own, among: all, machines)
+        else { return nil }
+        return .master(best.id)
+    }
+
+    /// Counts two points for each machine that works with a master, less two for each master that cannot call it.
+    ///
+    /// A machine that only its own master reaches costs a point instead, because that master would
+    /// keep using a server which is of no use to the others.
+    private static func score(
+        of survey: MachineSurvey, among all: [MachineSurvey], _ machines: [DirectoryRow]
+    ) -> Int {
+        var points = -2 * all.count { $0.unreachedMasters.contains(survey.master) }
+        for machine in machines where survey.reached.contains(machine.id) {
+            let outside = all.filter { !$0.isOnMachine(of: machine) }
+            let isProven = outside.isEmpty || outside.contains { $0.reached.contains(machine.id) }
+            points += isProven ? 2 : -1
         }
-        let reached = followers.filter {
-            counts[$0.key] != nil && $0.value.rises >= LeaderIsolation.risingPolls
-        }
-        let best = reached.max { ($0.value.gained, $1.key) < ($1.value.gained, $0.key) }
-        if best != nil {
-            silence = 0
-            followers = [:]
-        }
-        return best?.key
+        return points
     }
 }

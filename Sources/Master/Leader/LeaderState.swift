@@ -88,7 +88,6 @@ extension MasterShared {
             state.maxVolumeID > 0 || isSuccessor || !topology.previousLocations.isEmpty
         topology.reset(to: state, at: .now)
         topology.allowsFewerReplicas = !configuration.requiresAllReplicas
-        topology.replicationFlags = configuration.replicationFlags
         topology.advance(to: WallClock.seconds)
         let awaited =
             state.maxVolumeID == 0
@@ -97,6 +96,7 @@ extension MasterShared {
             term: term, scheduler: Scheduler(configuration.schedulerSettings),
             warmUp: WarmUp(
                 seconds: mayHaveVolumes ? configuration.warmUpSeconds : 0, awaited: awaited,
+                in: state.catalog,
                 now: .now))
         // The needle keys reserved at the start of the Raft term are handed out only once. A leader
         // that resumes in the same Raft term reserves new ones.

@@ -12,7 +12,7 @@ struct WarmUp {
     /// This extends the warm-up of a large cluster for as long as its servers keep reconnecting.
     private static let extensionTime = Duration.seconds(3)
 
-    /// How long new volumes and buckets wait for further servers once most have reported.
+    /// How long new volumes and buckets wait for further servers once most machines have reported.
     private static let stragglerTime = Duration.seconds(2)
 
     private var until: ContinuousClock.Instant?
@@ -25,9 +25,18 @@ struct WarmUp {
     /// The number of awaited servers that have reported, and when the last one did.
     private var progress: (count: Int, time: ContinuousClock.Instant)?
     private let length: Duration
+    /// The addresses of the servers that were awaited at first, grouped by their machines.
+    private let machines: [[String]]
 
-    init(seconds: Int, awaited: [String: Set<DirectoryID>]? = nil, now: ContinuousClock.Instant) {
+    /// Begins a warm-up; `catalog` says which of the `awaited` servers share a machine.
+    init(
+        seconds: Int, awaited: [String: Set<DirectoryID>]? = nil, in catalog: Catalog = Catalog(),
+        now: ContinuousClock.Instant
+    ) {
         length = .seconds(seconds)
+        machines = Dictionary(grouping: awaited ?? [:]) { url, directories in
+            directories.min().flatMap { catalog.directories[$0] }?.machine ?? url
+        }.values.map { $0.map(\.key) }
         guard seconds > 0 else { return }
         until = now + .seconds(seconds)
         self.awaited = awaited
@@ -79,12 +88,19 @@ struct WarmUp {
     func uploadDelay(now: ContinuousClock.Instant) -> Duration? {
         guard var end = until else { return nil }
         // Without a catalog, the servers are known only by their addresses, and their volumes not at all.
-        if let progress, let awaited, progress.count > awaited.count,
-            !awaited.values.contains(where: \.isEmpty)
+        if let progress, end > now, awaited?.values.contains(where: \.isEmpty) == false,
+            haveMostReported
         {
             end = min(end, progress.time + WarmUp.stragglerTime)
         }
         return end > now ? end - now : nil
+    }
+
+    /// Whether most machines have reported; only among equally many, or on a single one, do servers count.
+    private var haveMostReported: Bool {
+        let missing = machines.count { $0.allSatisfy(isAwaiting) }
+        let lead = machines.count > 1 ? machines.count - 2 * missing : 0
+        return lead > 0 || (lead == 0 && (progress?.count ?? 0) > (awaited?.count ?? 0))
     }
 
     /// Records a server's heartbeat, and returns whether the server was awaited.

@@ -31,7 +31,6 @@ extension MasterRPC {
         request: RPCAsyncSequence<MasterPb_Heartbeat>,
         response: RPCWriter<MasterPb_HeartbeatResponse>, context: ServerContext
     ) async throws {
-        core.serverContacts.wrappingAdd(1, ordering: .relaxed)
         do {
             try await counted {
                 try await whileLeading {
@@ -123,7 +122,6 @@ extension MasterRPC {
         while let encoded = try await messages.nextEncoded() {
             // A reload of the security settings may have removed the server from the white list.
             try require(.join, context)
-            core.serverContacts.wrappingAdd(1, ordering: .relaxed)
             life.begin()
             defer { life.end() }
             // Large messages are applied one at a time across all streams, so sending a response to

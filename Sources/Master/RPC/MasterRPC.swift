@@ -44,13 +44,15 @@ struct MasterRPC: RPCService {
         request: MasterPb_GetMasterConfigurationRequest, context: ServerContext
     ) async throws -> MasterPb_GetMasterConfigurationResponse {
         if request.isVolumeServer, ["", core.topologyID].contains(request.topologyID),
+            HostPort.isOnlyHere(core.advertised), core.policy.isElsewhere(context.caller.address),
             core.mayJoin(context.caller)
         {
-            core.serverContacts.wrappingAdd(1, ordering: .relaxed)
-            if HostPort.isOnlyHere(core.advertised), core.policy.isElsewhere(context.caller.address)
-            {
-                core.misdirectedServers.note(context.caller.address)
-            }
+            core.misdirectedServers.note(context.caller.address)
+        }
+        var survey: MachineSurvey?
+        if request.wantsSurvey, core.masters.isMemberHost(context.caller.address) {
+            let directories = request.surveyedDirectories.map { DirectoryID(bits: $0) }
+            survey = await peers.surveyor?.survey(directories, from: core)
         }
         return .with {
             let gateway = core.configuration.metricsGateway
@@ -67,7 +69,9 @@ struct MasterRPC: RPCService {
             $0.masters = core.masters.memberNames
             $0.isReloadFailing = core.configuration.access.hasFailedReload
             $0.isCertificateExpiring = core.configuration.access.hasExpiringCertificate
-            $0.serverContacts = core.serverContacts.load(ordering: .relaxed)
+            $0.isSurvey = survey != nil
+            $0.reachedDirectories = survey?.reached.map(\.bits) ?? []
+            $0.unreachedMasters = Array(survey?.unreachedMasters ?? [])
             let clock = core.clock.state
             $0.wallSeconds = clock.reading.wall
             $0.trustedSeconds = clock.reading.wall - clock.lag

@@ -20,8 +20,9 @@ extension MasterService {
 /// A master's gRPC server and its outgoing channels.
 private struct GRPCEndpoint: RPCEndpoint {
     let server: RPCServer
-    /// The task that polls the other masters.
     let channels: PeerChannels
+    let surveyor: Surveyor
+    /// The task that polls the other masters.
     let polling: Task<Void, Never>
 
     var port: Int { server.port }
@@ -37,20 +38,24 @@ private struct GRPCEndpoint: RPCEndpoint {
             loops: loops,
             connectionLimit: Topology.serverLimit + PeerChannels.defaultConnectionLimit,
             tls: .masterGRPCClient)
-        let calls = RemoteCalls(channels)
+        let surveyor = Surveyor(channels: channels, loops: loops)
+        var calls = RemoteCalls(channels)
+        calls.surveyor = surveyor
         let server = try await RPCServer.start(
             host: core.configuration.host, port: wanted > 0 ? wanted : usual,
             services: [MasterRPC(core: core, peers: calls)], loops: loops, tls: .masterGRPC,
             maxRequestBytes: RPCSettings.heartbeatBytes, fast: core.fastPath,
             connectionLimit: Topology.serverLimit + RPCServer.connectionLimit, logger: core.logger)
-        let polling = Task { await core.followers.run(core, over: channels) }
-        return GRPCEndpoint(server: server, channels: channels, polling: polling)
+        let polling = Task { await core.followers.run(core, over: channels, surveyor) }
+        return GRPCEndpoint(
+            server: server, channels: channels, surveyor: surveyor, polling: polling)
     }
 
     func shutdown(grace: Duration) async { await server.shutdown(grace: grace) }
 
     func close() async {
         polling.cancel()
+        surveyor.shutdown()
         await channels.close()
     }
 }

@@ -12,6 +12,7 @@ struct RemoteCalls: Sendable {
     let ping: @Sendable (PeerAddress, String) async throws -> Int64
     /// The connections for other forwarded calls.
     var channels: PeerChannels?
+    var surveyor: Surveyor?
     /// Forwards an assign to the leader.
     var assign:
         @Sendable (PeerAddress, MasterPb_AssignRequest) async throws -> MasterPb_AssignResponse = {

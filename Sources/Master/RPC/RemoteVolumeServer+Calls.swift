@@ -41,10 +41,14 @@ extension RemoteVolumeServer: VolumeServerPeer {
         ).version
     }
 
-    func answersPing(within timeout: Duration) async -> Bool {
+    func exchangesPings(with master: PeerAddress, within timeout: Duration) async -> Bool {
         do {
             _ = try await channels.call(
-                address, timeout: timeout, VolumeServerPb_VolumeServer.ping, .init())
+                address, timeout: timeout, VolumeServerPb_VolumeServer.ping,
+                .with {
+                    $0.target = master.long
+                    $0.targetType = "master"
+                })
             return true
         } catch {
             return error.kind != .unreachable

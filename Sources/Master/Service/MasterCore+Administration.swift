@@ -124,9 +124,9 @@ extension MasterCore {
     /// Returns the servers on which a plan would create a volume, without reserving them.
     package func previewPlacement(_ plan: GrowthPlan) throws(Refusal) -> [String] {
         let (nodes, refusal) = shared.withLock { shared -> ([String], String?) in
-            let (volumes, refusal) = shared.place(plan, count: 1, now: .now)
+            let (volumes, refusal) = VolumePlacer(topology: shared.topology, plan: plan)
+                .choose(1, random: &shared.picks)
             let keys = volumes.first?.servers ?? []
-            for key in keys { shared.topology.withServer(key) { $0.release(plan.layout.diskType) } }
             return (
                 keys.compactMap { shared.topology.server($0)?.address.long },
                 refusal.map { "\($0)" }

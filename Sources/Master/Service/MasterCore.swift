@@ -41,8 +41,6 @@ package final class MasterCore: Sendable {
     /// They are reported as a health issue.
     let unlistedCallers = UnlistedCallers()
     package let followers = FollowerPoll()
-    /// The number of heartbeats and of searches for the leader that have reached this master.
-    let serverContacts = Atomic<UInt64>(0)
     /// What is wrong with this master's directory, as of the last check.
     let directoryProblem = Mutex<String?>(nil)
     /// The logger for refusals, which volume servers provoke again with every retry.

@@ -18,12 +18,10 @@ package struct PeerFailure {
         }
     }
 
-    /// Returns the servers on which no new replicated volume should be placed, each with the
-    /// reason.
+    /// Returns the servers that replicated volumes do without, each with the reason.
     ///
     /// Of two servers that cannot replicate to each other, the one involved in more failures is
-    /// avoided. A volume on both servers would be unwritable, so the leader would keep creating
-    /// volumes until the servers were full.
+    /// avoided. Between equals, an earlier choice stands, because each change pauses volumes.
     static func serversToAvoid(in topology: Topology) -> [ServerKey: String] {
         let failures = all(in: topology)
         var counts: [ServerKey: Int] = [:]
@@ -33,7 +31,10 @@ package struct PeerFailure {
         var avoided: [ServerKey: String] = [:]
         for failure in failures
         where avoided[failure.server.key] == nil && avoided[failure.peer.key] == nil {
-            let isServerWorse = (counts[failure.server.key] ?? 0) > (counts[failure.peer.key] ?? 0)
+            let ranks = [failure.server, failure.peer].map {
+                (counts[$0.key] ?? 0, $0.isUnlinked ? 1 : 0)
+            }
+            let isServerWorse = ranks[0] > ranks[1]
             avoided[isServerWorse ? failure.server.key : failure.peer.key] =
                 "\(failure.server.url) cannot send changes to \(failure.peer.url): \(failure.reason)"
         }

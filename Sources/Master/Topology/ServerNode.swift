@@ -31,7 +31,7 @@ package struct ServerNode: ProtocolPeer {
     /// Whether the server is shutting down; it then reports no volumes.
     package private(set) var isLeaving = false
     package private(set) var level = ProtocolLevel.basic
-    /// Seconds since its last heartbeat; a missed ping raises them to ``silenceLimit``.
+    /// Seconds since its last heartbeat.
     var silentSeconds = 0
     private(set) var heartbeatCount: UInt64 = 0
     /// Whether a heartbeat is queued on the master; that wait does not count as silence.
@@ -78,10 +78,10 @@ package struct ServerNode: ProtocolPeer {
     package internal(set) var link: ServerLink
     /// The server's addresses for assign responses.
     private(set) var target: AssignTarget
-    /// The time until which placement avoids the server, because it failed to create a volume.
-    var avoidedUntil: ContinuousClock.Instant?
-    /// The error message of the failed volume creation that set ``avoidedUntil``.
-    var avoidedFor = ""
+    var creationFailure: CreationFailure?
+    var pings = PingRecord()
+    /// Why the cluster does without this server, of two that cannot exchange changes; see ``PeerFailure``.
+    var brokenLink: String?
 
     static let defaultDataCenter = "DefaultDataCenter"
     static let defaultRack = "DefaultRack"
@@ -113,7 +113,10 @@ package struct ServerNode: ProtocolPeer {
 
     package var peer: any VolumeServerPeer { link.peer }
 
-    package var isSilent: Bool { silentSeconds >= ServerNode.silenceLimit }
+    /// Whether the heartbeats have stopped, or calls between the server and the leader fail.
+    package var isSilent: Bool { silentSeconds >= ServerNode.silenceLimit || pings.isUnreachable }
+
+    var place: Location { Location(dataCenter: dataCenter, rack: rack) }
 
     /// Whether this is a disk server whose disk is out of service.
     package var lacksOwnDisk: Bool { ownDisk != nil && directories.isEmpty }
@@ -233,7 +236,9 @@ package struct ServerNode: ProtocolPeer {
     /// Rebuilds ``facts`` if it is stale.
     mutating func updateFacts() {
         guard !isLeaving else { return facts = nil }
-        guard areFactsStale || facts?.isSilent != isSilent else { return }
+        let isUnlinked = brokenLink != nil
+        guard areFactsStale || facts?.isSilent != isSilent || facts?.isUnlinked != isUnlinked
+        else { return }
         areFactsStale = false
         diskIDs = disks.map { $0.isEmpty ? nil : DirectoryID($0) }
         let usable = disks.enumerated().filter { !$1.isEmpty }.map { number, name in
@@ -243,11 +248,11 @@ package struct ServerNode: ProtocolPeer {
         facts = ConnectedServer(
             key: key, id: id, address: location.address.expecting(directories: disks),
             publicURL: publicURL,
-            location: Location(dataCenter: dataCenter, rack: rack), host: hostID,
+            location: place, host: hostID,
             networkID: networkID,
             directories: disks.isEmpty ? [(id, "")] : usable,
             diskTypes: maxVolumes.keys.sorted(), level: level,
-            isSilent: isSilent, peerFailures: condition.peerFailures,
+            isSilent: isSilent, isUnlinked: isUnlinked, peerFailures: condition.peerFailures,
             nearlyFull: zip(UInt32(0)..., diskIDs).compactMap {
                 rooms[$0]?.isNearlyFull == true ? $1 : nil
             }, hasObjectStore: hasObjectStore, damagedVolumes: condition.damagedVolumes,
@@ -263,13 +268,6 @@ package struct ServerNode: ProtocolPeer {
         let taken = takenSlots(diskType) + (pending[diskType] ?? 0)
         let room = ServerNode.placementLimit - pending.values.reduce(volumes.count, +)
         return max(0, min((maxVolumes[diskType] ?? 0) - (needsSlot ? taken : 0), room))
-    }
-
-    /// Returns whether a slot is free, or is only reserved for a volume that is being created.
-    func hasSlotSoon(_ diskType: String) -> Bool {
-        guard let most = maxVolumes[diskType], (pending[diskType] ?? 0) > 0, !isLeaving, !isSilent
-        else { return free(diskType) > 0 }
-        return takenSlots(diskType) < most
     }
 
     /// Returns the number of slots that full replicas and shards take.
@@ -344,11 +342,13 @@ package struct ServerNode: ProtocolPeer {
         return !roomy.isEmpty && roomy.allSatisfy { $0.freeSlots <= 0 }
     }
 
-    /// Returns whether the server takes no new volume on a disk type, however many slots it has.
-    func isClosed(_ diskType: String) -> Bool {
-        let disks = diskRooms(diskType)
-        return condition.isInMaintenance || isDrained
-            || (!disks.isEmpty && !disks.contains(where: \.space.isOpen))
+    /// Returns the path of a failed directory if none of a disk type works; a lack of space is no failure.
+    func failedDisk(_ diskType: String) -> String? {
+        if ownDiskFailure != nil { return path(0) }
+        let numbers = directorySlots.filter { LayoutKey.canonical($1.diskType) == diskType }.keys
+        let works = diskRooms(diskType).contains { $0.space.lacksAtMostSpace }
+        guard !rooms.isEmpty, !works, condition.closedDirectories.isEmpty else { return nil }
+        return numbers.min().map { path(Int($0)) }
     }
 
     /// Returns the disks that have the space for a new volume, and may get one.
@@ -403,7 +403,10 @@ package struct ServerNode: ProtocolPeer {
         if isDrained { text += ", it is being drained" }
         if isLeaving { text += ", it is stopping" }
         if isSilent { text += ", it is not responding" }
-        if avoidedUntil != nil { text += ", it failed recently: \(avoidedFor)" }
+        if let brokenLink { text += ", \(brokenLink)" }
+        if let failure = creationFailure, failure.isRecent {
+            text += ", it failed recently: \(failure.error)"
+        }
         for (directory, problem) in condition.problems.texts.sorted(by: { $0.key < $1.key }) {
             text += ", \(directory): \(problem)"
         }

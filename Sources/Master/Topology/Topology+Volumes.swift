@@ -153,9 +153,9 @@ extension Topology {
         servers.values.reduce(0) { $0 + $1.free(diskType) }
     }
 
-    /// Returns whether too few servers have a free slot for a new volume, although enough may exist.
+    /// Returns whether too few servers could take a new volume, although enough may exist.
     func lacksSlots(for plan: GrowthPlan) -> Bool {
-        let open = servers.values.count { $0.free(plan.layout.diskType) > 0 }
+        let open = Candidates(self, plan.layout).able(despite: [.failure]).count
         return open == 0 || (open < plan.placement.copies && whyImpossible(plan.placement) == nil)
     }
 

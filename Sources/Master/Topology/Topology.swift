@@ -18,8 +18,8 @@ package struct Topology {
     /// The marks of the servers and directories that are being drained.
     package internal(set) var drains: [DirectoryID] = []
     package internal(set) var replicationFlags = ReplicationFlags()
-    /// The ``volumes`` that keep one copy on request, each with ``hasTakenDefaultUploads(_:)``.
-    var singleCopyVolumes = VolumeTable<Bool>()
+    /// The ``volumes`` that keep one copy on request.
+    var singleCopyVolumes = VolumeTable<SingleCopyUse>()
 
     package private(set) var servers = ServerTable()
     /// The servers that are not shutting down, sorted by key.
@@ -172,6 +172,7 @@ package struct Topology {
         setUnconvertedShards(
             of: key, from: (location, shards),
             to: (servers.values[index].location, servers.values[index].unconvertedShards.volumes))
+        if hasNewFacts { updateLinks() }
     }
 
     /// Applies the volumes and shards of a heartbeat, and updates the volumes that have changed.
@@ -222,20 +223,33 @@ package struct Topology {
     /// make servers look silent.
     mutating func countSilentSecond() -> [ServerKey] {
         connectedServers.map(\.key).filter { key in
-            guard let index = servers.index(forKey: key), !servers.values[index].hasWaitingHeartbeat
-            else { return false }
+            guard let index = servers.index(forKey: key) else { return false }
+            servers.values[index].creationFailure?.age += 1
+            guard !servers.values[index].hasWaitingHeartbeat else { return false }
             servers.values[index].silentSeconds += 1
             return servers.values[index].silentSeconds == ServerNode.silenceLimit
         }
     }
 
-    /// Stops assigning files to a silent server, and returns its address.
+    /// Updates the volumes of a server that has fallen silent or is back, and returns its address.
     ///
-    /// Returns `nil` if the server has sent a heartbeat in the meantime.
+    /// Returns `nil` if nothing has changed, as when it has sent a heartbeat in the meantime.
     mutating func noteSilence(of key: ServerKey) -> String? {
         guard updateFacts(of: key) else { return nil }
         updateSoon(servers[key]?.involvedVolumes ?? [])
+        updateLinks()
         return servers[key]?.url
+    }
+
+    /// Chooses anew which servers the cluster does without, because they cannot exchange changes.
+    private mutating func updateLinks() {
+        guard connectedServers.contains(where: { $0.isUnlinked || !$0.peerFailures.isEmpty })
+        else { return }
+        let avoided = PeerFailure.serversToAvoid(in: self)
+        for key in connectedServers.filter({ $0.isUnlinked || avoided[$0.key] != nil }).map(\.key) {
+            withServer(key) { $0.brokenLink = avoided[key] }
+            if updateFacts(of: key) { updateSoon(servers[key]?.involvedVolumes ?? []) }
+        }
     }
 
     /// Removes the server whose heartbeat stream ended.
@@ -261,6 +275,7 @@ package struct Topology {
         changes.removed(ids, at: server.location)
         shardCount -= server.shards.count
         updateSoon(ids + server.shards.volumes.filter { !server.volumes.contains($0) }.sorted())
+        updateLinks()
     }
 
     /// Updates one batch of volumes now, and leaves the rest to ``updateOutdated()``.
@@ -316,7 +331,8 @@ package struct Topology {
         if let key = serverKeys[identity.id] {
             withServer(key) { server in
                 if server.link.connection != link.connection {
-                    server.avoidedUntil = nil
+                    server.creationFailure = nil
+                    server.pings = PingRecord()
                     server.sentAuthority = nil
                 }
                 server.link = link
@@ -415,7 +431,7 @@ extension Topology: ClusterMap {
         servers[server].map { UsableSpace.mayAddSlots($0, diskType) } ?? false
     }
 
-    package func hasTakenDefaultUploads(_ id: VolumeID) -> Bool { singleCopyVolumes[id] == true }
+    package func hasTakenDefaultUploads(_ id: VolumeID) -> Bool { singleCopyVolumes[id] == .shared }
 
     package var lacksRoomForUploads: Bool { !failedGrowths.subjects(now: now).isEmpty }
 

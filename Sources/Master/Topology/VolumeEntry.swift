@@ -27,6 +27,14 @@ package struct VolumeEntry {
     package internal(set) var reason: UnwritableReason?
 }
 
+/// Whose files a volume has taken that was created with one copy on request.
+enum SingleCopyUse {
+    /// All its uploads have asked for one copy.
+    case requested
+    /// It has also taken an upload that relies on the default replication.
+    case shared
+}
+
 extension CatalogChange {
     /// The volume whose row the change writes or drops.
     var volume: VolumeID? {
@@ -55,8 +63,8 @@ extension Topology {
 
     /// Notes that a volume was assigned a file which relies on the default replication.
     mutating func noteDefaultUpload(to id: VolumeID) {
-        guard singleCopyVolumes[id] == false else { return }
-        singleCopyVolumes[id] = true
+        guard singleCopyVolumes[id] == .requested else { return }
+        singleCopyVolumes[id] = .shared
         dirty.append(id)
     }
 
@@ -96,7 +104,7 @@ extension Topology {
             return announce(id, from: old.lookup, to: ServerList())
         }
         if set.row.keepsOneCopy != (singleCopyVolumes[id] != nil) {
-            singleCopyVolumes[id] = set.row.keepsOneCopy ? false : nil
+            singleCopyVolumes[id] = set.row.keepsOneCopy ? .requested : nil
         }
         var key = LayoutKey(first.info)
         key.replication = set.row.layoutReplication
@@ -185,7 +193,7 @@ extension Topology {
             volume: set.id, isCrowded: intake.isNearlyFull || intake.closure != nil,
             remaining: Int64(clamping: intake.sizeLimit) - Int64(clamping: intake.size),
             averageFile: files > 0 ? Int64(clamping: intake.size / files) : 0,
-            servers: ServerList(set.responsive.map { $0.server.key }),
+            servers: ServerList(set.linked.map { $0.server.key }),
             closesAt: intake.closesAt ?? .max, demand: intake.demand)
     }
 }

@@ -12,7 +12,7 @@ import Testing
 extension FakeServer {
     func version(timeout: Duration) async -> String? { "30GB 4.48 <commit>" }
 
-    func answersPing(within: Duration) async -> Bool { true }
+    func exchangesPings(with: PeerAddress, within: Duration) async -> Bool { true }
 
     func stat(_ key: NeedleKey, in volume: VolumeName) async -> FileStatus {
         FileStatus(key == 1 ? .there(cookie: 0xc0ff_ee42, checksum: 1, size: 9) : .missing)

@@ -40,10 +40,10 @@ final class Leader: ClusterEnvironment, @unchecked Sendable {
     private var waiters: [Completion<Void>] = []
     private var task: Task<Void, Never>?
 
-    init(_ world: World, term: Int) {
+    init(_ world: World, term: Int, on master: Int? = nil) {
         self.world = world
         self.term = term
-        node = Network.firstMaster + term % 3
+        node = master ?? Network.firstMaster + term % 3
         began = world.now
         scheduler = Scheduler(world.settings)
         topology = Topology(
@@ -107,14 +107,31 @@ final class Leader: ClusterEnvironment, @unchecked Sendable {
 
     /// Does what ``SuspectedServers`` does.
     private func pingSuspects() {
-        for server in topology.suspects
-        where !world.answersPing(of: node, world.machine(at: server.url)) {
+        for server in topology.suspects(beside: scheduler.reconfigurations(conditions)) {
             let key = server.key
             let count = server.heartbeatCount
+            guard !world.exchangesPings(node, world.machine(at: server.url)) else {
+                if topology.noteAnsweredPing(of: key) != nil { publish(wakesJobs: true) }
+                continue
+            }
             world.timeline.after(SuspectedServers.pingTimeout.ticks) {
                 self.noteMissedPing(of: key, after: count)
             }
         }
+    }
+
+    func place(_ plan: GrowthPlan) -> PlannedVolume? {
+        topology.place(plan, count: 1, random: &world.generator).volumes.first
+    }
+
+    func endCreation(of volume: PlannedVolume, in layout: LayoutKey, by job: Job?) {
+        topology.release(volume, of: layout)
+        if let job { topology.noteCreation(of: volume, by: job) }
+    }
+
+    func beginReduction(of layout: LayoutKey) -> Bool {
+        defer { publish() }
+        return topology.beginReduction(of: layout)
     }
 
     func withServers(_ servers: [ConnectedServer], _ body: (inout ServerNode) -> Void) {
@@ -297,7 +314,7 @@ final class Leader: ClusterEnvironment, @unchecked Sendable {
         return try await world.timeline.suspend(timeout: timeout.ticks) {
             (respond: @escaping Completion<DirectiveReply>) in
             world.request(
-                from: node, to: machine,
+                from: node, to: machine, port: .rpc,
                 { server, reply in
                     machine.directives = machine.directives.suffix(11) + [(directive, permit)]
                     task.value = server.perform(directive, permit, reply)
@@ -321,7 +338,8 @@ final class Leader: ClusterEnvironment, @unchecked Sendable {
         return try await world.timeline.suspend(timeout: timeout) {
             (respond: @escaping Completion<CallResult>) in
             world.request(
-                from: node, to: machine, mayRepeat: false, { $0.handle(call, permit, $1) }, respond)
+                from: node, to: machine, port: .rpc, mayRepeat: false,
+                { $0.handle(call, permit, $1) }, respond)
         }
     }
 
@@ -342,7 +360,7 @@ final class Leader: ClusterEnvironment, @unchecked Sendable {
             [permit] (respond: @escaping Completion<CallResult>) in
             world.send(operation) { [world, node] in
                 world.request(
-                    from: node, to: machine,
+                    from: node, to: machine, port: .rpc,
                     { server, reply in
                         machine.shardOperations =
                             machine.shardOperations.suffix(5) + [(operation, permit)]

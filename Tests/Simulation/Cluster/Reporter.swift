@@ -36,7 +36,9 @@ struct Reporter {
                 DirectoryProblem(.unopenable, in: path, "damaged", volumes: damaged)
             ]
         }
-        if world.plant != .peerHealth { report.condition.peerFailures = server.host.peerFailures }
+        if world.plant != .peerHealth, world.buckets?.plant != .brokenLinkUnreported {
+            report.condition.peerFailures = server.host.peerFailures
+        }
         if world.hasErasure { report.shards = server.shardTable }
         report.unconvertedShards = server.seaweedFS?.entries ?? []
         report.site = server.host.site.obeyed

@@ -24,6 +24,8 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
     var isAlive = true
     var frozenUntil: Ticks = 0
     var slowUntil: Ticks = 0
+    /// No disk operation that begins before this time ends before it.
+    var hungUntil: Ticks = 0
     var volumes: [VolumeID: Volume] = [:]
     var absences: [VolumeID: Absence] = [:]
     /// The volumes that have failed to open because of damage, including those deleted since.
@@ -229,7 +231,9 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
 
     /// How long the next disk operation takes.
     var diskTime: Ticks {
-        world.now < slowUntil ? world.pick(1...2500) * millisecond : world.pick(50...1500)
+        let time =
+            world.now < slowUntil ? world.pick(1...2500) * millisecond : world.pick(50...1500)
+        return time + max(0, hungUntil - world.now)
     }
 
     /// What the replica of a volume says of itself.
@@ -311,14 +315,15 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
         isHeartbeatDue = true
         guard !isStopping else { return }
         if connection?.isUsable != true {
-            guard let leader = world.leader, world.isOpen(from: machine.number, to: leader.node),
-                world.isOpen(from: leader.node, to: machine.number)
+            guard let leader = world.leader,
+                world.canCall(from: machine.number, to: leader.node, .rpc)
             else { return }
             connection = Connection(leader, machine)
         }
-        guard let connection, world.isOpen(from: machine.number, to: connection.leader.node) else {
-            return
-        }
+        guard let connection, world.isOpen(from: machine.number, to: connection.leader.node),
+            !world.network.dropsCall(
+                from: machine.number, to: connection.leader.node, .rpc, at: world.now)
+        else { return }
         isHeartbeatDue = false
         let isDue = world.now >= lastHeartbeat + 5 * second
         if connection.send(reporter.makeReport(), isDue: isDue) { lastHeartbeat = world.now }
@@ -449,7 +454,7 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
         let reply = try await world.timeline.suspend(timeout: 30 * second) {
             (respond: @escaping Completion<PeerReadReply>) in
             world.request(
-                from: machine.number, to: peer,
+                from: machine.number, to: peer, port: .rpc,
                 { [world] server, reply in
                     let host = server.host
                     let read = world.planted(read, at: server)

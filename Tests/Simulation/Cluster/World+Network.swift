@@ -7,6 +7,14 @@ struct Network {
     static let nodes = 12
     static let firstMaster = 9
 
+    enum Port: CaseIterable { case http, rpc }
+
+    /// The connections from one node to a port of another, which a firewall may drop.
+    private struct Call: Hashable {
+        let from, to: Int
+        let port: Port
+    }
+
     var lossUntil: Ticks = 0
     var delayUntil: Ticks = 0
     var repetitionUntil: Ticks = 0
@@ -14,6 +22,7 @@ struct Network {
     var holds: (ShardOperation) -> Bool = { _ in false }
     var held: [Action] = []
     private var blockedUntil = [Ticks](repeating: 0, count: nodes * nodes)
+    private var droppedUntil: [Call: Ticks] = [:]
 
     /// From when on every message arrives in time.
     var calmAt: Ticks { max(lossUntil, delayUntil + 12 * second, blockedUntil.max() ?? 0) }
@@ -32,6 +41,21 @@ struct Network {
         }
     }
 
+    /// Drops the connections that `callers` open, while those in the other direction work.
+    mutating func dropCalls(
+        from callers: [Int], to callees: [Int], ports: [Port] = Port.allCases, until: Ticks
+    ) {
+        for from in callers {
+            for to in callees {
+                for port in ports { droppedUntil[Call(from: from, to: to, port: port)] = until }
+            }
+        }
+    }
+
+    func dropsCall(from: Int, to: Int, _ port: Port, at now: Ticks) -> Bool {
+        !droppedUntil.isEmpty && (droppedUntil[Call(from: from, to: to, port: port)] ?? 0) > now
+    }
+
     func isOpen(from: Int, to: Int, at now: Ticks) -> Bool {
         from == to || blockedUntil[from * Network.nodes + to] <= now
     }
@@ -42,10 +66,22 @@ extension World {
 
     func isOpen(from: Int, to: Int) -> Bool { network.isOpen(from: from, to: to, at: now) }
 
+    /// Returns whether a request from one node reaches a port of another, and its response returns.
+    func canCall(from: Int, to: Int, _ port: Network.Port) -> Bool {
+        isOpen(from: from, to: to) && isOpen(from: to, to: from)
+            && !network.dropsCall(from: from, to: to, port, at: now)
+    }
+
     /// Returns whether a machine would react to a ping from the node `from`, if only by refusing it.
-    func answersPing(of from: Int, _ machine: Machine) -> Bool {
-        isOpen(from: from, to: machine.number) && isOpen(from: machine.number, to: from)
-            && machine.hasPower && (machine.server?.frozenUntil ?? 0) <= now
+    func answersPing(of from: Int, _ machine: Machine, at port: Network.Port = .http) -> Bool {
+        canCall(from: from, to: machine.number, port) && machine.hasPower
+            && (machine.server?.frozenUntil ?? 0) <= now
+    }
+
+    /// Returns whether a machine answers a master's ping, for which it has to call that master.
+    func exchangesPings(_ master: Int, _ machine: Machine) -> Bool {
+        answersPing(of: master, machine, at: .rpc)
+            && canCall(from: machine.number, to: master, .rpc)
     }
 
     /// How long a message travels; `nil` if it is lost.
@@ -65,7 +101,8 @@ extension World {
     ///
     /// The first answer counts. A lost message ends as a broken connection does, after some seconds.
     func request<R: Sendable>(
-        from: Int, to machine: Machine, mayRepeat: Bool = true, _ handler: @escaping Handler<R>,
+        from: Int, to machine: Machine, port: Network.Port = .http, mayRepeat: Bool = true,
+        _ handler: @escaping Handler<R>,
         _ respond: @escaping Completion<R>
     ) {
         let fail = { @Sendable [self] (delay: Ticks) -> Void in
@@ -88,7 +125,9 @@ extension World {
                 }
             }
         }
-        guard let delay = latency(from: from, to: machine.number) else {
+        guard !network.dropsCall(from: from, to: machine.number, port, at: now),
+            let delay = latency(from: from, to: machine.number)
+        else {
             return fail(pick(1...10) * second)
         }
         timeline.after(delay) { arrive(false) }

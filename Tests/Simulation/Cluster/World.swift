@@ -305,7 +305,7 @@ final class World: @unchecked Sendable {
     }
 
     /// Deposes the leader, which notices that after `lingering`, and has another one begin after `delay`.
-    func elect(after delay: Ticks, lingering: Ticks = 0) {
+    func elect(after delay: Ticks, lingering: Ticks = 0, on master: Int? = nil) {
         if let old = leader {
             tell("leader \(old.term) is deposed")
             timeline.after(lingering) { old.end() }
@@ -313,7 +313,7 @@ final class World: @unchecked Sendable {
         leader = nil
         election?.action = nil
         election = timeline.after(delay) { [self] in
-            let new = Leader(self, term: leaders.count)
+            let new = Leader(self, term: leaders.count, on: master)
             tell("leader \(new.term) begins")
             leader = new
             leaders.append(new)

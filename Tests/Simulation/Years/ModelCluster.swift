@@ -184,7 +184,7 @@ final class ModelCluster {
     private func grow(_ plan: GrowthPlan) -> Int {
         let layout = plan.layout
         guard let users = users[layout.collection] else { preconditionFailure("no such users") }
-        let planned = master.place(plan, count: plan.volumes, now: start).volumes
+        let planned = master.place(plan, count: plan.volumes).volumes
         let ids = planned.map { volume in
             let id = master.topology.acceptedVolumeID + 1
             master.topology.accept(id)

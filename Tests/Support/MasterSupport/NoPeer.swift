@@ -27,7 +27,7 @@ package struct NoPeer: VolumeServerPeer {
 
     package func deleteCollection(_: String) async throws(PeerError) { throw Self.refusal }
     package func version(timeout: Duration) async -> String? { nil }
-    package func answersPing(within: Duration) async -> Bool { true }
+    package func exchangesPings(with: PeerAddress, within: Duration) async -> Bool { true }
     package func stat(_: NeedleKey, in: VolumeName) async -> FileStatus {
         preconditionFailure("\(Self.refusal)")
     }

@@ -17,6 +17,8 @@ package struct DirectoryRow: Sendable, Hashable {
     package var path = ""
     package var dataCenter = ""
     package var rack = ""
+    /// The server's `-hostId`; empty if its address names its machine, or the format has no room for it.
+    package var hostID = ""
     /// When a leader last saw the directory, in Unix seconds; 0 while it is connected.
     package var lastSeen: UInt64 = 0
     /// When a new directory took this one's address and path, in Unix seconds.
@@ -34,4 +36,10 @@ package struct DirectoryRow: Sendable, Hashable {
         self.serverID = serverID
         self.url = url
     }
+
+    /// The host in ``url``.
+    package var addressHost: String { PeerAddress(url)?.host ?? url }
+
+    /// The name of the directory's machine.
+    package var machine: String { hostID.isEmpty ? addressHost : hostID }
 }

@@ -62,6 +62,7 @@ extension DirectoryRow {
             $0.path = path
             $0.dataCenter = dataCenter
             $0.rack = rack
+            $0.hostID = hostID
             $0.lastSeen = lastSeen
             if let replacedAt { $0.replacedAt = replacedAt }
             $0.unconvertedVolumes = unconvertedVolumes
@@ -77,6 +78,7 @@ extension DirectoryRow {
         path = message.path
         dataCenter = message.dataCenter
         rack = message.rack
+        hostID = message.hostID
         lastSeen = message.lastSeen
         if message.hasReplacedAt { replacedAt = message.replacedAt }
         unconvertedVolumes = message.unconvertedVolumes

@@ -87,8 +87,10 @@ package final class ConnectedServer: ProtocolPeer, Sendable {
     package let diskTypes: [String]
     package let level: ProtocolLevel
     package let hasObjectStore: Bool
-    /// Whether the server has sent no heartbeat for 15 s.
+    /// Whether the server has sent no heartbeat for 15 s, or has failed the leader's pings.
     package let isSilent: Bool
+    /// Whether this is the server to do without, of two that cannot exchange changes.
+    package let isUnlinked: Bool
     /// The error for each peer that the server cannot replicate to, keyed by `host:port`.
     package let peerFailures: [String: String]
     /// The directories whose disks are nearly full.
@@ -102,7 +104,7 @@ package final class ConnectedServer: ProtocolPeer, Sendable {
         key: ServerKey, id: String, address: PeerAddress, publicURL: String = "",
         location: Location, host: String = "", networkID: String? = nil,
         directories: [(name: String, path: String)], diskTypes: [String] = [""],
-        level: ProtocolLevel, isSilent: Bool = false,
+        level: ProtocolLevel, isSilent: Bool = false, isUnlinked: Bool = false,
         peerFailures: [String: String] = [:], nearlyFull: [DirectoryID] = [],
         hasObjectStore: Bool = false, damagedVolumes: Set<VolumeID> = [], isDiskServer: Bool = false
     ) {
@@ -129,6 +131,7 @@ package final class ConnectedServer: ProtocolPeer, Sendable {
         self.level = level
         self.hasObjectStore = hasObjectStore
         self.isSilent = isSilent
+        self.isUnlinked = isUnlinked
         self.peerFailures = peerFailures
         self.nearlyFull = nearlyFull
         self.damagedVolumes = damagedVolumes

@@ -234,6 +234,22 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
     /// The members whose servers are sending heartbeats.
     package var responsive: [ObservedReplica] { members.filter { !$0.server.isSilent } }
 
+    /// The responsive members that can exchange changes with each other.
+    package var linked: [ObservedReplica] { responsive.filter { !isUnlinked($0) } }
+
+    /// Returns whether a broken link to a member keeps a replica from taking part in changes.
+    func isUnlinked(_ replica: ObservedReplica) -> Bool {
+        replica.server.isUnlinked && responsive.contains { replica.server.failsWith($0.server) }
+    }
+
+    /// Whether a new epoch would end with its first change, because too few members are ``linked``.
+    ///
+    /// A restarted member needs an epoch all the same, since it serves no reads of its own before.
+    var awaitsLink: Bool {
+        row.mode == .epochs && responsive.contains(where: isUnlinked) && linked.count < quorum
+            && responsive.allSatisfy(\.isWitness)
+    }
+
     /// The level that every connected member supports.
     package var level: ProtocolLevel { members.reduce(.current) { min($0, $1.level) } }
 
@@ -337,8 +353,10 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
     package var lookup: [ObservedReplica] {
         guard isLive else { return [] }
         guard members.isEmpty else {
-            return members.contains(where: \.server.isSilent)
-                ? responsive + members.filter(\.server.isSilent) : members
+            let doubtful = members.filter { $0.server.isSilent || $0.server.isUnlinked }
+            return doubtful.isEmpty
+                ? members
+                : members.filter { !$0.server.isSilent && !$0.server.isUnlinked } + doubtful
         }
         // A member that has moved to another disk serves before the catalog has followed it.
         let moved = unlisted.filter { replica in
@@ -365,7 +383,7 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
 
     /// Like ``isAssignable``, for a layout that goes on with one replica fewer than its setting asks for.
     package var isAssignableWithOneFewer: Bool {
-        let present = responsive
+        let present = linked
         guard let reduced = row.replication.withOneFewer, present.count == reduced.copies,
             row.stage == .established, row.mode == .epochs, row.encodings.listed.isEmpty, !isEncoded
         else { return false }

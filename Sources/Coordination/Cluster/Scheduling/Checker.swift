@@ -96,7 +96,8 @@ struct Checker<Map: ClusterMap> {
         if needsReconfiguration(), state.mayTry(.reconfigure, now: now) {
             let excluded = unwritable.exclusions(state)
             state.sidelined += excluded.filter { !state.sidelined.contains($0) }
-            return Job(.reconfigure, set, [.reconfigure(MemberChange(drop: excluded))])
+            let change = MemberChange(drop: excluded + unlinkedMembers(beside: excluded))
+            return Job(.reconfigure, set, [.reconfigure(change)])
         }
         if case let notices = notices(), !notices.isEmpty,
             let job = job(.notify, [.notify(notices)])
@@ -175,6 +176,10 @@ struct Checker<Map: ClusterMap> {
         if set.responsive.allSatisfy({ state.failing.contains($0.directory) }) {
             state.failing = []
         }
+        // A link that stays broken is repaired around, like a server that stays away.
+        if set.awaitsLink, !set.isActive {
+            state.failing = set.responsive.filter(set.isUnlinked).map(\.directory)
+        }
         let isDegraded = set.isLive && (!set.isWhole || !state.failing.isEmpty)
         state.degradedSince = isDegraded ? state.degradedSince ?? now : nil
         state.stalledSince = isStalled ? state.stalledSince ?? now : nil
@@ -229,8 +234,16 @@ struct Checker<Map: ClusterMap> {
         if set.awaitsResumption { return true }
         guard !isActive || set.hasRepairableGap, set.hasSource, set.responsive.count >= set.quorum
         else { return false }
-        guard !awaitsForcedDecode else { return false }
+        guard !awaitsForcedDecode, !set.awaitsLink else { return false }
         return set.missing.isEmpty || state.hasReached(Checker.reconnectTime, now: now)
+    }
+
+    /// Returns the members that a broken link keeps out of the next epoch, if the others can go on.
+    private func unlinkedMembers(beside excluded: [DirectoryID]) -> [DirectoryID] {
+        let staying = set.linked.filter { $0.isWitness && !excluded.contains($0.directory) }
+        guard set.row.mode == .epochs, staying.count >= max(2, set.quorum) else { return [] }
+        return set.responsive.filter(set.isUnlinked).map(\.directory)
+            .filter { !excluded.contains($0) }
     }
 
     /// Whether the members are left inactive until a forced decode has rewritten all of them.
@@ -285,7 +298,7 @@ struct Checker<Map: ClusterMap> {
         }
         let witnesses = set.responsive.filter { $0.isWitness && $0.directory != replica.directory }
         var notice = Standby(isMember: true, witnesses: witnesses.map(\.server.url))
-        guard !set.hasSource || set.responsive.count < set.quorum else {
+        guard !set.hasSource || set.responsive.count < set.quorum || set.awaitsLink else {
             // The replica will soon be activated. Redirect its reads to a witness only if the last
             // reconfiguration failed.
             return state.errors[.reconfigure] == nil ? nil : notice
@@ -296,7 +309,7 @@ struct Checker<Map: ClusterMap> {
         {
             // Keep SeaweedFS's wording, which clients recognize.
             notice.reason =
-                "writable replication locations [\(set.responsive.count)] is less than volume "
+                "writable replication locations [\(set.linked.count)] is less than volume "
                 + "\(set.id) replication copy count [\(max(set.wanted, set.row.members.count))]"
         }
         return notice

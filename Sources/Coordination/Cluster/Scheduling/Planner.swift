@@ -80,7 +80,8 @@ final class Planner<Map: ClusterMap> {
                 relocation?.wants(place, beside: staying)
                 ?? (replication.fit(staying + [place]) > replication.fit(staying))
             return isWanted && replica.isWeed && !replica.server.isSilent
-                && !set.row.isStranded(replica) && (isNeeded || unwritable.mayRejoin(replica))
+                && !set.isUnlinked(replica) && !set.row.isStranded(replica)
+                && (isNeeded || unwritable.mayRejoin(replica))
         }
     }
 
@@ -103,7 +104,7 @@ final class Planner<Map: ClusterMap> {
         let staying = healthyMembers(set).map(\.server.location)
         return set.unlisted.first { replica in
             guard !mayHaveUniqueFiles(replica, set), !replica.server.isSilent,
-                !set.row.isStranded(replica),
+                !set.isUnlinked(replica), !set.row.isStranded(replica),
                 replica.info.collection.isExactly(set.row.collection),
                 replica.info.ttl == set.row.ttl
             else { return false }

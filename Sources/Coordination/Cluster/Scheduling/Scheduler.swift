@@ -84,6 +84,13 @@ package struct Scheduler: Sendable {
         didSet { if areMissingShardsLost, !oldValue { markDirty(findings.shardRepairs.sorted()) } }
     }
     private(set) var controlling: [VolumeID: Job] = [:]
+
+    /// Returns the volumes whose changes wait for a reconfiguration, and for how long it has run.
+    package func reconfigurations(_ conditions: Conditions) -> [(volume: VolumeID, age: Duration)] {
+        controlling.values.filter { $0.kind == .reconfigure }
+            .map { ($0.volume, conditions.now - ($0.begunAt ?? conditions.now)) }
+    }
+
     /// The jobs that a caller awaits, by id: `nil` until the job ends.
     ///
     /// The caller removes its entry.

@@ -153,7 +153,7 @@ struct Targets<Map: ClusterMap> {
             return objection
         }
         if !server.hasObjectStore, set.isTiered { return server.lacksObjectStore }
-        if let member = set.members.first(where: { server.failsWith($0.server) }) {
+        if let member = set.linked.first(where: { server.failsWith($0.server) }) {
             return "changes fail between \(url) and \(member.server.url)"
         }
         if let replica = set.replica(on: server.key) {

@@ -44,6 +44,10 @@ struct ContentChoice {
         } else if !hasFailed, readOnly.count < candidates.count {
             candidates.removeAll(where: \.replica.info.isReadOnly)
         }
+        // The others cannot read from a member that leaves because of a broken link.
+        if !hasFailed, !candidates.allSatisfy({ set.isUnlinked($0.replica) }) {
+            candidates.removeAll { set.isUnlinked($0.replica) }
+        }
         // A change may have failed for lack of room on one member. With another's content, that member
         // is excluded, instead of failing every retry.
         if !hasFailed, candidates.count > 2,

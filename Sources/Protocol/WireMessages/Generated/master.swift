@@ -928,13 +928,15 @@ public struct MasterPb_GetMasterConfigurationResponse: WireMessage {
     public var topologyEpoch: UInt64 = 0
     public var isReloadFailing = false
     public var directoryProblem = ""
-    public var serverContacts: UInt64 = 0
     public var wallSeconds: Int64 = 0
     public var trustedSeconds: Int64 = 0
     public var bootID: UInt64 = 0
     public var isCertificateExpiring = false
     public var directory = ""
     public var givenReplication = ""
+    public var isSurvey = false
+    public var reachedDirectories: [UInt64] = []
+    public var unreachedMasters: [UInt64] = []
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -953,13 +955,15 @@ public struct MasterPb_GetMasterConfigurationResponse: WireMessage {
         case 1003: try reader.read(&topologyEpoch)
         case 1004: try reader.read(&isReloadFailing)
         case 1005: try reader.read(&directoryProblem)
-        case 1006: try reader.read(&serverContacts)
         case 1007: try reader.read(&wallSeconds)
         case 1008: try reader.read(&trustedSeconds)
         case 1009: try reader.read(&bootID)
         case 1010: try reader.read(&isCertificateExpiring)
         case 1011: try reader.read(&directory)
         case 1012: try reader.read(&givenReplication)
+        case 1013: try reader.read(&isSurvey)
+        case 1014: try reader.read(&reachedDirectories)
+        case 1015: try reader.read(&unreachedMasters)
         default: reader.keep()
         }
     }
@@ -978,13 +982,15 @@ public struct MasterPb_GetMasterConfigurationResponse: WireMessage {
         writer.write(1003, topologyEpoch)
         writer.write(1004, isReloadFailing)
         writer.write(1005, directoryProblem)
-        writer.write(1006, serverContacts)
         writer.write(1007, wallSeconds)
         writer.write(1008, trustedSeconds)
         writer.write(1009, bootID)
         writer.write(1010, isCertificateExpiring)
         writer.write(1011, directory)
         writer.write(1012, givenReplication)
+        writer.write(1013, isSurvey)
+        writer.write(1014, reachedDirectories)
+        writer.write(1015, unreachedMasters)
     }
 }
 
@@ -1358,18 +1364,24 @@ public struct MasterPb_VolumeMarkReadonlyResponse: WireMessage {
 public struct MasterPb_GetMasterConfigurationRequest: WireMessage {
     public var isVolumeServer = false
     public var topologyID = ""
+    public var wantsSurvey = false
+    public var surveyedDirectories: [UInt64] = []
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
         switch field {
         case 1001: try reader.read(&isVolumeServer)
         case 1002: try reader.read(&topologyID)
+        case 1003: try reader.read(&wantsSurvey)
+        case 1004: try reader.read(&surveyedDirectories)
         default: reader.keep()
         }
     }
     public func write(to writer: inout WireWriter) {
         writer.write(1001, isVolumeServer)
         writer.write(1002, topologyID)
+        writer.write(1003, wantsSurvey)
+        writer.write(1004, surveyedDirectories)
     }
 }
 

@@ -396,6 +396,7 @@ public struct Stored_Directory: WireMessage {
     public mutating func clearReplacedAt() { _replacedAt = nil }
     private var _replacedAt: UInt64?
     public var unconvertedVolumes: [UInt32] = []
+    public var hostID = ""
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -412,6 +413,7 @@ public struct Stored_Directory: WireMessage {
         case 10: try reader.read(&lastSeen)
         case 11: try reader.read(&_replacedAt)
         case 12: try reader.read(&unconvertedVolumes)
+        case 13: try reader.read(&hostID)
         default: reader.keep()
         }
     }
@@ -428,6 +430,7 @@ public struct Stored_Directory: WireMessage {
         writer.write(10, lastSeen)
         writer.write(11, _replacedAt)
         writer.write(12, unconvertedVolumes)
+        writer.write(13, hostID)
     }
 }
 

@@ -52,6 +52,12 @@ enum BucketPlant: CaseIterable, Sendable {
     case reducedForGood
     /// New files get two of three replicas although three servers are up.
     case needlessReduction
+    /// A server whose disk has failed still counts, so that no volume gets by without it.
+    case failedDiskCounts
+    /// A leader that the other machines cannot work with stays.
+    case noHandover
+    /// Heartbeats hide that a server cannot send changes to another.
+    case brokenLinkUnreported
     /// Heartbeats hide the records of a names volume.
     case namesLookEmpty
     /// A rewind believes a member that was behind at its time.
@@ -68,6 +74,7 @@ enum BucketPlant: CaseIterable, Sendable {
         switch self {
         case .unconfirmed, .noLease, .memberWithoutPromise, .leaderWithoutPromise, .deposedLeader: 1
         case .reducedForGood, .needlessReduction: 11
+        case .failedDiskCounts, .noHandover, .brokenLinkUnreported: 10
         case .expiryByGatewayClock, .outageAsLoss, .namesLookEmpty: 4
         case .unknownAsDeleted, .unknownRemovalAsDeleted, .noSeal, .unconditionalRewind: 2
         case .rewindAcrossGap, .rewindAcrossVacuum, .rewindByOneMember: 12

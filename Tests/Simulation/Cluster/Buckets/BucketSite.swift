@@ -24,6 +24,8 @@ final class BucketSite: @unchecked Sendable {
     var sendRequests: () -> Void = {}
     /// Lets a script delay or alter what a coordinator sends to another member.
     var relay: ((BucketChange, _ send: @escaping MemberCall, @escaping MemberReply) -> Void)?
+    /// The real placement, for a run in which requests must succeed; the others also place badly.
+    var growth: SimulatedGrowth?
     var collections: [VolumeID: String] = [:]
     private var hosts: [ObjectIdentifier: BucketHost] = [:]
     private var grownAt: Ticks = 0
@@ -135,21 +137,10 @@ final class BucketSite: @unchecked Sendable {
             guard deleting[bucket] != leader.term else {
                 throw BucketError(.unavailable, "it is being deleted")
             }
-            let all = leader.catalog.buckets[bucket].data.sorted()
-            if world.site != nil, all.count < 3, world.chance(4),
-                !isCreating(in: bucket, by: leader)
-            {
-                try await create(firstOf: plans(for: data, by: leader), by: leader)
-            }
-            guard let id = world.pick(from: assignable(all, of: data, by: leader)) else {
-                // A new volume takes files only after its heartbeat, for which a real leader waits too.
-                let mayGrow = !world.isFaulty && world.now > grownAt + 3 * second
-                if all.count < 3 || mayGrow, !isCreating(in: bucket, by: leader) {
-                    grownAt = world.now
-                    try await create(firstOf: plans(for: data, by: leader), by: leader)
+            let id =
+                if let growth { try await growth.volume(in: data, by: leader) } else {
+                    try await anyVolume(in: data, of: bucket, by: leader)
                 }
-                throw BucketError(.unavailable, "no volume is writable")
-            }
             reply = directory.locate(id)
             if world.site != nil {
                 guard case .keys(let keys) = world.propose(.reserveKeys(count: request.count))
@@ -162,6 +153,24 @@ final class BucketSite: @unchecked Sendable {
             reply.cookie = UInt32(truncatingIfNeeded: world.generator.next())
         }
         return reply
+    }
+
+    /// Returns one of a bucket's few data volumes, whatever its size.
+    private func anyVolume(in data: LayoutKey, of bucket: BucketName, by leader: Leader)
+        async throws(BucketError) -> VolumeID
+    {
+        let all = leader.catalog.buckets[bucket].data.sorted()
+        if world.site != nil, all.count < 3, world.chance(4), !isCreating(in: bucket, by: leader) {
+            try await create(firstOf: plans(for: data, by: leader), by: leader)
+        }
+        if let id = world.pick(from: assignable(all, of: data, by: leader)) { return id }
+        // A new volume takes files only after its heartbeat, for which a real leader waits too.
+        let mayGrow = !world.isFaulty && world.now > grownAt + 3 * second
+        if all.count < 3 || mayGrow, !isCreating(in: bucket, by: leader) {
+            grownAt = world.now
+            try await create(firstOf: plans(for: data, by: leader), by: leader)
+        }
+        throw BucketError(.unavailable, "no volume is writable")
     }
 
     /// Returns the volumes with all their replicas, or else those that the fallback allows.
@@ -179,19 +188,19 @@ final class BucketSite: @unchecked Sendable {
     }
 
     private func reducedPlacement(of layout: LayoutKey, by leader: Leader) -> ReplicaPlacement? {
-        let reduced =
-            plant == .needlessReduction
-            ? layout.replication.withOneFewer
-            : ReducedPlacement(topology: leader.topology, layout: layout).placement
-        // Placement never uses a server that cannot exchange changes with another.
-        let unlinked = PeerFailure.serversToAvoid(in: leader.topology)
-        let open = leader.topology.servers.values
-            .filter { $0.free("") > 0 && unlinked[$0.key] == nil }.compactMap(\.facts)
-        if reduced != nil, layout.replication.fit(open.map(\.location)) == layout.replication.copies
-        {
-            world.fail(111, "\(layout) goes without a replica for which a server has room")
-        }
+        let reduced = ReducedPlacement(topology: leader.topology, layout: layout).placement
+        if reduced != nil { checkReduction(of: layout, by: leader) }
         return reduced
+    }
+
+    /// Fails if the leader knows of no reason why a layout should go with one replica fewer.
+    func checkReduction(of layout: LayoutKey, by leader: Leader) {
+        let open = leader.topology.servers.values.filter { server in
+            server.free("") > 0 && server.diskRooms("").contains(where: \.space.isOpen)
+                && server.brokenLink == nil && server.creationFailure == nil
+        }
+        guard layout.replication.fits(on: open) else { return }
+        world.fail(111, "\(layout) goes without a replica for which a server has room")
     }
 
     private func isCreating(in bucket: BucketName, by leader: Leader) -> Bool {
@@ -209,6 +218,7 @@ final class BucketSite: @unchecked Sendable {
     }
 
     private func create(firstOf plans: [GrowthPlan], by leader: Leader) async throws(BucketError) {
+        if let growth { return try await growth.create(firstOf: plans, by: leader) }
         for plan in plans
         where plan.layout.diskType.isEmpty && (world.oracle.ids.count < 20 || !world.isFaulty) {
             let layout = plan.layout
@@ -221,8 +231,7 @@ final class BucketSite: @unchecked Sendable {
             let id = world.site?.newVolumeID() ?? world.oracle.addVolume(ttl: .none)
             collections[id] = layout.collection
             let info = VolumeInfo(
-                id: id, collection: layout.collection,
-                replication: plant == .reducedForGood ? plan.placement : layout.replication)
+                id: id, collection: layout.collection, replication: layout.replication)
             try await run(
                 .create(info, on: servers.map(\.key), preallocate: 0, timeout: .seconds(5)), id,
                 leader)

@@ -48,7 +48,9 @@ final class LeaseCall: @unchecked Sendable {
     func askLeader(_ request: LeaseRequest) {
         guard let leader = server.connection?.leader, !leader.hasEnded else { return finish(false) }
         let number = server.machine.number
-        guard let delay = world.latency(from: number, to: leader.node) else { return }
+        guard !world.network.dropsCall(from: number, to: leader.node, .rpc, at: world.now),
+            let delay = world.latency(from: number, to: leader.node)
+        else { return }
         world.timeline.after(delay) { [self] in
             world.timeline.spawn { [self] in
                 let isConfirmed =

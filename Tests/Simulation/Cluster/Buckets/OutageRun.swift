@@ -5,7 +5,7 @@ import Model
 
 @testable import Cluster
 
-/// Three machines with a gateway each, of which one after another fails, and no operator.
+/// Three machines with a gateway each, of which one after another fails wholly or in part, and no operator.
 ///
 /// Requests to the other two must succeed, and no gateway may give a stale answer.
 final class OutageRun: @unchecked Sendable {
@@ -15,10 +15,21 @@ final class OutageRun: @unchecked Sendable {
     private static let outageTime = 25 * second
     /// For how long after a fault a change can still reach a coordinator that never answers.
     private static let detectionTime = 2 * second
+    /// How long a ``PartialFault`` lasts, and for how long after its start requests may fail.
+    private static let faultTime = 45 * second
+    private static let recoveryTime = 15 * second
+    /// The most volume ids that failed creations may use up in one such fault.
+    private static let wastedIDLimit = 4
     private static let names = (1...8).map { Array("object \($0)".utf8) }
 
     private let world: World
     private let site: BucketSite
+    private let survey: SimulatedSurvey
+    private let growth: SimulatedGrowth
+    /// The only partial fault of the run, if a test has chosen one.
+    private let chosenFault: PartialFault?
+    /// The time in which the cluster is finding its way around the current partial fault.
+    private var recovery: Range<Ticks> = 0..<0
     private var gateways: [SimulatedGateway] = []
     private var buckets = [BucketRun.buckets[0]]
     /// The machine that is out, and when it went.
@@ -27,17 +38,26 @@ final class OutageRun: @unchecked Sendable {
     private var busy: Set<[UInt8]> = []
     private var running = 0
 
-    init(seed: UInt64, plant: BucketPlant? = nil) {
+    init(seed: UInt64, plant: BucketPlant? = nil, only fault: PartialFault? = nil) {
         world = World(seed: seed, hasErasure: false)
         site = BucketSite(world, replication: 0, plant: plant)
+        survey = SimulatedSurvey(world)
+        growth = SimulatedGrowth(site)
+        site.growth = growth
+        chosenFault = fault
     }
 
     func run() -> World {
         try? world.inDirectory { () throws(Violation) in
             try setUp()
-            for outage in Outage.allCases.shuffled(using: &world.generator).prefix(3) {
+            let outages = Outage.allCases.shuffled(using: &world.generator)
+            let faults = PartialFault.allCases.shuffled(using: &world.generator)
+            for round in 0..<2 {
                 try sendRequests(for: world.pick(1...3000) * millisecond)
-                try endure(outage, on: world.machines[world.pick(0...2)])
+                try endure(chosenFault ?? faults[round], on: world.machines[world.pick(0...2)])
+                guard chosenFault == nil else { continue }
+                try sendRequests(for: world.pick(1...3000) * millisecond)
+                try endure(outages[round], on: world.machines[world.pick(0...2)])
             }
             try world.run { running == 0 }
             try world.run(for: 30 * second)
@@ -54,6 +74,7 @@ final class OutageRun: @unchecked Sendable {
         world.addMachines([3], directories: 1)
         world.propose(.enableCatalog(authority: 1))
         world.elect(after: 0)
+        survey.run()
         gateways = SimulatedGateway.nodes.map {
             SimulatedGateway(site, node: $0, sweepWait: .seconds(180))
         }
@@ -83,6 +104,32 @@ final class OutageRun: @unchecked Sendable {
         victim = (machine.number, world.now)
         begin(outage, on: machine, wasLeader: wasLeader, until: end)
         try sendRequests(for: 5 * second)
+        try finishFault(of: machine, at: end)
+        world.coverage.count("outages")
+    }
+
+    private func endure(_ fault: PartialFault, on machine: Machine) throws(Violation) {
+        let end = world.now + Self.faultTime
+        let (handovers, wastedIDs) = (survey.handovers, growth.wastedIDs)
+        let leads = world.leader?.node == Network.firstMaster + machine.number
+        world.tell("fault: \(fault) of \(machine.number), leader: \(leads)")
+        // A gateway that can open no connection serves nobody.
+        victim = fault == .outgoingBlocked ? (machine.number, world.now) : nil
+        recovery = world.now..<world.now + Self.recoveryTime
+        fault.begin(on: machine, until: end)
+        try sendRequests(for: Self.recoveryTime)
+        try finishFault(of: machine, at: end)
+        if survey.handovers - handovers > (fault.isOfNetwork ? 1 : 0) {
+            world.fail(110, "\(fault) causes \(survey.handovers - handovers) handovers")
+        }
+        if growth.wastedIDs - wastedIDs > Self.wastedIDLimit {
+            world.fail(111, "\(fault) costs \(growth.wastedIDs - wastedIDs) volume ids")
+        }
+        world.coverage.count("faults: \(fault)")
+    }
+
+    /// Sends requests until the fault's end, and then until the cluster has healed.
+    private func finishFault(of machine: Machine, at end: Ticks) throws(Violation) {
         if buckets.count == 1, world.chance(50) {
             try create(BucketRun.buckets[1], at: gateways[(machine.number + 1) % 3])
             buckets.append(BucketRun.buckets[1])
@@ -92,7 +139,6 @@ final class OutageRun: @unchecked Sendable {
         let deadline = world.now + 20 * second
         repeat { try sendRequests(for: second) } while lack != nil && world.now < deadline
         if let lack { world.fail(111, "after the return of a machine, \(lack)") }
-        world.coverage.count("outages")
     }
 
     private func begin(_ outage: Outage, on machine: Machine, wasLeader: Bool, until end: Ticks) {
@@ -158,6 +204,8 @@ final class OutageRun: @unchecked Sendable {
                 world.coverage.count("requests that had to succeed")
             } catch {
                 guard ![earlier?.number, victim?.number].contains(number) else { return }
+                guard !(began..<world.now + 1).overlaps(recovery)
+                else { return world.coverage.count("requests that a partial fault has failed") }
                 let metFault = began < (victim?.since ?? 0) + Self.detectionTime
                 if metFault, BucketError.mayHaveChangedName(error) {
                     return world.coverage.count("changes that an outage interrupted")

@@ -21,18 +21,35 @@ private let masters = Array(Network.firstMaster..<Network.nodes)
         #expect(ClusterSimulationTests.runChosen(count: 3, .outages).1.failures.map(\.seed) == [])
     }
 
-    @Test(arguments: [BucketPlant.reducedForGood, .needlessReduction])
-    func aPlantedBugInTheFallbackIsCaught(plant: BucketPlant) {
-        let isCaught = Mutex(false)
+    @Test(arguments: PartialFault.allCases) func aPartialFaultNeedsNobody(fault: PartialFault) {
+        #expect(firstViolation(seeds: [1, 2], fault: fault) == nil)
+    }
+
+    @Test(arguments: [
+        (BucketPlant.reducedForGood, PartialFault.deadDisk), (.needlessReduction, .fullDisk),
+        (.failedDiskCounts, .deadDisk), (.noHandover, .incomingBlocked),
+        (.brokenLinkUnreported, .brokenLink),
+    ])
+    func aPlantedBugInTheFallbackIsCaught(plant: BucketPlant, fault: PartialFault) {
+        // These seeds have three replicas.
+        let seeds = Array(stride(from: UInt64(1), to: 20, by: 2))
+        let violation = firstViolation(seeds: seeds, plant: plant, fault: fault)
+        #expect(violation?.invariant == 100 + plant.invariant)
+    }
+
+    private func firstViolation(seeds: [UInt64], plant: BucketPlant? = nil, fault: PartialFault)
+        -> Violation?
+    {
+        let found = Mutex<Violation?>(nil)
         BackgroundThread {
-            // These seeds have three replicas.
-            let found = stride(from: UInt64(1), to: 20, by: 2).contains {
-                OutageRun(seed: $0, plant: plant).run().violation?.invariant == 100
-                    + plant.invariant
+            for seed in seeds {
+                guard
+                    let violation = OutageRun(seed: seed, plant: plant, only: fault).run().violation
+                else { continue }
+                return found.withLock { $0 = violation }
             }
-            isCaught.withLock { $0 = found }
         }.join()
-        #expect(isCaught.withLock { $0 })
+        return found.withLock { $0 }
     }
 
     // MARK: Leases

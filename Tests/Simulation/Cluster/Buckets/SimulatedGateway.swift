@@ -98,6 +98,7 @@ final class GatewayRequest: BucketEnvironment, @unchecked Sendable {
     func ask(_ request: LeaderRequest) async throws(BucketError) -> LeaderReply {
         try await proceed(orThrow: .unavailable)
         guard let leader = world.leader,
+            !world.network.dropsCall(from: gateway.node, to: leader.node, .http, at: world.now),
             let delay = world.latency(from: gateway.node, to: leader.node)
         else {
             throw BucketError(.unavailable, "there is no leader")
