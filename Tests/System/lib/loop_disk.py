@@ -2,6 +2,7 @@
 
 import contextlib
 import ctypes
+import errno
 import fcntl
 import mmap
 import os
@@ -15,6 +16,7 @@ from cells import check, run
 
 MARKER = "IN_PRIVATE_MOUNTS"
 LOOP_SET_STATUS64, LOOP_GET_STATUS64, SIZE_LIMIT_OFFSET = 0x4C04, 0x4C05, 32
+FREEZE, THAW = 0xC0045877, 0xC0045878
 
 
 def enter_private_mounts() -> bool:
@@ -28,13 +30,13 @@ def enter_private_mounts() -> bool:
 class Disk:
     """A mount point, and the image that is mounted there."""
 
-    def __init__(self, path: Path, kind: str) -> None:
-        self.path, self.kind, self.directory = path, kind, path / "weed"
+    def __init__(self, path: Path, kind: str, megabytes: int = 400) -> None:
+        self.path, self.kind, self.directory, self.megabytes = path, kind, path / "weed", megabytes
         path.mkdir()
 
     def mount_empty(self, has_directory: bool = True) -> None:
         image = f"{self.path}.img"
-        run(["truncate", "--size=400M", image])
+        run(["truncate", f"--size={self.megabytes}M", image])
         run([f"mkfs.{self.kind}", "-q", image])
         run(["mount", "-o", "loop,noatime", image, str(self.path)])
         os.unlink(image)
@@ -48,6 +50,40 @@ class Disk:
     def shut_down(self) -> None:
         """Makes every call fail, as after an error in the file system's journal."""
         run(["xfs_io", "-x", "-c", "shutdown -f", str(self.path)])
+
+    def turn_read_only(self) -> None:
+        """Makes ext4 refuse every write, as it does after an error, even to files that are open."""
+        subprocess.run(["mount", "-o", "remount,abort", self.path], capture_output=True, check=False)
+        check(self.needs_remount(), f"{self.path} still takes writes")
+
+    @contextlib.contextmanager
+    def frozen(self) -> Iterator[None]:
+        """Makes every write hang, so that not even SIGKILL ends it. The file system may be unmounted meanwhile."""
+        descriptor = os.open(self.path, os.O_RDONLY)
+        try:
+            check(os.fstat(descriptor).st_dev == os.stat(self.device).st_rdev, f"{self.device} is not mounted at {self.path}")
+            fcntl.ioctl(descriptor, FREEZE, 0)
+            try:
+                yield
+            finally:
+                fcntl.ioctl(descriptor, THAW, 0)
+        finally:
+            os.close(descriptor)
+
+    @contextlib.contextmanager
+    def filled(self) -> Iterator[None]:
+        """Gives all free blocks to a file outside the data directory."""
+        with open(filler := self.path / "filler", "wb") as file:
+            size, step = 0, self.megabytes << 20
+            while step >= 4096:
+                try:
+                    os.posix_fallocate(file.fileno(), size, step)
+                    size += step
+                except OSError as error:
+                    check(error.errno == errno.ENOSPC, f"{filler}: {error}")
+                    step //= 2
+        yield
+        filler.unlink()
 
     def needs_remount(self) -> bool:
         """Brings the device back, and tries a write: after a failed one, XFS shuts down and ext4 becomes read-only."""

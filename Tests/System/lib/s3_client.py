@@ -44,8 +44,10 @@ class Reply:
 class S3:
     """Each key's secret is its name with `-secret`; without a key, requests are anonymous."""
 
-    def __init__(self, port: int, key: str | None = "admin", secret: str = "", skew: float = 0, tls: ssl.SSLContext | None = None) -> None:
+    def __init__(self, port: int, key: str | None = "admin", secret: str = "", skew: float = 0, tls: ssl.SSLContext | None = None,
+                 host: str = LOOPBACK, timeout: float = 120) -> None:
         self.port, self.key, self.secret, self.skew, self.tls = port, key, secret or f"{key}-secret", skew, tls
+        self.host, self.timeout = host, timeout
 
     def sign(self, stamp: str, lines: list[str], variant: str = "") -> str:
         scope, key = f"{stamp[:8]}/us-east-1/s3/aws4_request", f"AWS4{self.secret}".encode()
@@ -60,7 +62,7 @@ class S3:
         path = quote("/" + path)
         text = "&".join(f"{name}={quote(str(value), safe='')}" for name, value in sorted((query or {}).items()))
         digest = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD" if callable(body) else sha256(body)
-        headers = dict(sorted({"host": f"{LOOPBACK}:{self.port}", "x-amz-date": stamp, "x-amz-content-sha256": digest, **(headers or {})}.items()))
+        headers = dict(sorted({"host": f"{self.host}:{self.port}", "x-amz-date": stamp, "x-amz-content-sha256": digest, **(headers or {})}.items()))
         lines = [method, path, text, *(f"{name}:{value}" for name, value in headers.items()), "", ";".join(headers), headers["x-amz-content-sha256"]]
         signature = self.sign(stamp, [sha256("\n".join(lines).encode())])
         if self.key:
@@ -70,8 +72,8 @@ class S3:
 
     def fetch(self, method: str, target: str, body: bytes | Iterable[bytes] = b"", headers: dict[str, str] | None = None) -> Reply:
         """Sends a request as it is."""
-        connection = (http.client.HTTPSConnection(LOOPBACK, self.port, timeout=120, context=self.tls) if self.tls
-                      else http.client.HTTPConnection(LOOPBACK, self.port, timeout=120))
+        connection = (http.client.HTTPSConnection(self.host, self.port, timeout=self.timeout, context=self.tls) if self.tls
+                      else http.client.HTTPConnection(self.host, self.port, timeout=self.timeout))
         with contextlib.closing(connection):
             connection.request(method, target, body, headers or {})
             return Reply(connection.getresponse())

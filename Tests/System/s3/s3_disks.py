@@ -288,7 +288,7 @@ def odd_disks(lab, random):
     node = lab.boot(lab.machine([first.directory, second.directory]))
     objects = Objects(lab, node.s3, random)
     objects.fill("a/", 10), lab.heals()
-    subprocess.run(["mount", "-o", "remount,abort", first.path], capture_output=True, check=False)
+    first.turn_read_only()
     follow(lab, printed_commands(lab.says("To go on with one copy", code=1))[0])
     objects.fill("b/", 10), objects.change("a/0", None)
     first.unmount(), first.mount_empty(), lab.heals(), objects.verify()
