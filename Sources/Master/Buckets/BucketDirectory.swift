@@ -8,6 +8,8 @@ import ReplicaControl
 struct BucketDirectory {
     /// The most buckets in a cluster.
     private static let limit = 10_000
+    /// The most buckets, and the most servers, in a sample.
+    private static let sampleCount = 3
 
     let topology: Topology
     let isWarmingUp: Bool
@@ -15,6 +17,11 @@ struct BucketDirectory {
     var withheld: [VolumeID] = []
 
     private var table: BucketTable { topology.catalog.buckets }
+
+    /// The buckets that exist for the caller.
+    private var visible: [BucketName] {
+        table.all.filter { !table[$0].names.contains(where: withheld.contains) }
+    }
 
     /// Throws unless the catalog has every bucket, which that of new masters does not at first.
     private func requireComplete() throws(BucketError) {
@@ -42,20 +49,31 @@ struct BucketDirectory {
     func list() throws(BucketError) -> LeaderReply {
         try requireComplete()
         var reply = LeaderReply()
-        reply.buckets = table.all.filter { !table[$0].names.contains(where: withheld.contains) }
-            .map(\.description)
+        reply.buckets = visible.map(\.description)
         return reply
     }
 
-    /// Returns a few servers that are up, by which a gateway can test its connections.
+    /// Returns a few buckets and servers that are up, by which a gateway can test whether it serves.
     ///
-    /// A fenced site refuses, so that load balancers stop sending clients to its outdated objects.
-    func sampleServers() throws(BucketError) -> LeaderReply {
+    /// If all of several buckets are away, some are named all the same, and the test fails. A fenced site
+    /// refuses, so that load balancers stop sending clients to its outdated objects.
+    func sample() throws(BucketError) -> LeaderReply {
         guard topology.catalog.site.state.role != .fenced else {
             throw BucketError(.standby, "this site is fenced")
         }
-        return LeaderReply(
-            servers: topology.connectedServers.lazy.filter { !$0.isSilent }.prefix(3).map(\.url))
+        let servers = topology.connectedServers.filter { !$0.isSilent && !$0.directories.isEmpty }
+        var reply = LeaderReply(servers: servers.prefix(Self.sampleCount).map(\.url))
+        let all = visible
+        for bucket in all where reply.buckets.count < Self.sampleCount && isUp(bucket) {
+            reply.buckets.append(bucket.description)
+        }
+        if reply.buckets.isEmpty, all.count > 1 { reply.buckets = [all[0].description] }
+        return reply
+    }
+
+    private func isUp(_ bucket: BucketName) -> Bool {
+        guard let names = try? find(bucket).volume else { return false }
+        return ReplicaSet(names, in: topology)?.responsive.isEmpty == false
     }
 
     /// Returns a bucket's names volume, which must be `expected` unless that is 0.

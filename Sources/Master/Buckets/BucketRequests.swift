@@ -68,7 +68,7 @@ struct BucketRequests {
             var reply = LeaderReply()
             reply.keyAnswers = try GatewayRegistry(core).ask(request)
             return reply
-        case (.sample, _): return try read { try $0.sampleServers() }
+        case (.sample, _): return try read(for: request) { try $0.sample() }
         case (.locate, _): return try read { $0.locate(request.volume) }
         case (_, nil): throw BucketError(.failed, BucketName.rule)
         case (.find, let bucket?):

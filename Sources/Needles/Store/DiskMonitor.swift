@@ -5,6 +5,8 @@ import Locks
 package final class DiskMonitor: Sendable {
     /// The call duration after which the disk counts as slow, and is avoided where possible.
     static let slowAfter = Duration.seconds(1)
+    /// The call duration after which other replicas take over the disk's requests, where they can.
+    static let hangsAfter = Duration.seconds(3)
     /// The timeout multiplier for calls whose duration grows with the file size.
     static let longCallFactor = 12
     /// The number of page cache misses since the last completed read above which the disk counts as
@@ -18,6 +20,7 @@ package final class DiskMonitor: Sendable {
     private let shortCalls: CallTimer
     private let longCalls: CallTimer
     private let slow = Atomic(false)
+    private let hanging = Atomic(false)
     private let stalled = Atomic(false)
     private let misses = Atomic(0)
     private let observer = Callback<String?, Void>()
@@ -38,6 +41,9 @@ package final class DiskMonitor: Sendable {
 
     /// Whether the disk is stalled, or a normally quick call has been running for ``slowAfter``.
     package var isSlow: Bool { slow.load(ordering: .relaxed) }
+
+    /// Whether the disk is stalled, or a normally quick call has been running for ``hangsAfter``.
+    package var isHanging: Bool { hanging.load(ordering: .relaxed) }
 
     /// Returns the stall message if `error` was caused by a stall, even one that has ended.
     package func stall(in error: NeedleError) -> String? {
@@ -109,6 +115,7 @@ package final class DiskMonitor: Sendable {
         let long = longCalls.check(after: pause)
         let isStalled = short.isOverdue || long.isOverdue
         slow.store(isStalled || short.waited >= DiskMonitor.slowAfter, ordering: .relaxed)
+        hanging.store(isStalled || short.waited >= DiskMonitor.hangsAfter, ordering: .relaxed)
         guard stalled.exchange(isStalled, ordering: .relaxed) != isStalled else { return false }
         observer(stall)
         return true

@@ -192,7 +192,7 @@ extension ConnectionHandler {
             }
         case .serving:
             if isWriting { return closeIfStalled() }
-            guard !hasResponded, isReadingBody, pauses == 0 else { return }
+            guard !hasResponded, isReadingBody, pauses == 0 else { return giveUpIfStuck() }
             if now - lastProgress >= limits.stallTimeout {
                 failBody(.timedOut)
             } else if now - bodyStart > Limits.collectTimeout {
@@ -204,6 +204,22 @@ extension ConnectionHandler {
             isDelivered ? close() : closeIfStalled()
         case .closed:
             break
+        }
+    }
+
+    /// Ends a request that waits for its handler, if the handler no longer expects to finish it.
+    private func giveUpIfStuck() {
+        guard let reason = shared.handler.reasonToGiveUp(after: shared.clock - lastProgress) else {
+            return
+        }
+        guard !hasResponded else { return close() }
+        // The handler may still wake up, and must then take the client for gone.
+        inputEnd.note()
+        keepAlive = false
+        failBody(.disconnected)
+        respond(requestID, 503, .bytes(ByteBuffer(bytes: jsonError(reason)))) {
+            $0.addJSONType()
+            $0.add("Retry-After", "1")
         }
     }
 

@@ -11,6 +11,17 @@ public protocol RequestHandler: Sendable {
     /// The handler may respond immediately or later. If it does not read the body, the server
     /// drains the body or closes the connection.
     func handle(_ request: HTTPRequest, _ exchange: Exchange)
+
+    /// Returns why to give up a request that has waited this long for the handler, or `nil` to wait on.
+    ///
+    /// The server asks about once a second, on the request's event loop. It sends the reason with
+    /// status 503, or closes the connection if the response has begun.
+    func reasonToGiveUp(after wait: Duration) -> String?
+}
+
+extension RequestHandler {
+    /// Gives up no request, which suits a handler whose waits all have their own limits.
+    public func reasonToGiveUp(after wait: Duration) -> String? { nil }
 }
 
 /// An HTTP/1.1 server.

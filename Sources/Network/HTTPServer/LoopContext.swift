@@ -20,7 +20,7 @@ final class LoopContext {
     /// The requests since the last sweep, which passes them to `meter`.
     var unmetered = RequestMeter.Counts()
     private let meter: RequestMeter?
-    private let handler: any RequestHandler
+    let handler: any RequestHandler
     private let wallClock: () -> Int64
     /// The generator of request ids, or `nil` if they are disabled.
     var requestIDGenerator: RequestIDGenerator?

@@ -11,6 +11,8 @@ package import Replication
 /// forwarded. So this type alone can tell whether it was acknowledged, was refused, or is unknown.
 package final class BucketChange: Sendable {
     private struct Progress {
+        /// Whether an attempt has passed its condition, before which nothing is written.
+        var hasPassedCondition = false
         /// Whether an attempt has reached this replica's disk, or may have.
         var mayHaveEffect = false
         /// Whether a repeated delete has found nothing, which another delete would also explain.
@@ -65,7 +67,13 @@ package final class BucketChange: Sendable {
         _ completion: @escaping @Sendable (Result<ChangeReceipt, NeedleError>) -> Void
     ) {
         var condition: NeedleCondition?
-        if isConditional { condition = { self.mayReplace($0, in: volume) } }
+        if isConditional {
+            condition = { [self] needle in
+                guard mayReplace(needle, in: volume) else { return false }
+                progress.withLock { $0.hasPassedCondition = true }
+                return true
+            }
+        }
         let finish = { @Sendable [self] (result: Result<Void, NeedleError>) in
             completion(note(result).map { ChangeReceipt() })
         }
@@ -118,6 +126,8 @@ package final class BucketChange: Sendable {
                 progress.isAmbiguous = true
                 return .success(())
             case .failure(let error) where error.isRefusal: break
+            // A swap that a stalled or closed volume has never looked at can go to another member.
+            case .failure where tags != nil && !progress.hasPassedCondition: break
             case .success, .failure: progress.mayHaveEffect = true
             }
             return result

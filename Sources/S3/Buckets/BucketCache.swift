@@ -2,6 +2,9 @@ package import BucketMessages
 import Locks
 import Model
 
+/// A cheap request that tells whether a server can serve a bucket.
+package typealias SampleRead = (request: HostRequest, server: String)
+
 /// What the requests of one gateway share; any of it may be outdated or lost without harm.
 package final class BucketCache: Sendable {
     /// A bucket's names volume, or a data volume.
@@ -15,6 +18,11 @@ package final class BucketCache: Sendable {
         let volume: VolumeID
         let servers: [String]
         fileprivate var checkedAt: Duration
+
+        /// Returns a read for each server, if this is the bucket's names volume.
+        func sampleReads(of bucket: BucketName) -> [SampleRead] {
+            servers.map { (HostRequest(.read(RecordKey.descriptor), in: volume, of: bucket), $0) }
+        }
     }
 
     private struct State {
@@ -34,10 +42,8 @@ package final class BucketCache: Sendable {
     private static let entryLimit = 1 << 17
     private static let placeLifetime = Duration.seconds(3)
     private static let silenceTime = Duration.seconds(10)
-    /// How long an answer shows that its server is still there.
-    private static let answerLifetime = Duration.seconds(1)
-    /// How long an answer stands in for a put's own read, so that few more changes meet a dead server.
-    private static let answerFreshness = Duration.milliseconds(20)
+    /// How long an answer shows that its server is still there, so that few changes meet a dead one.
+    private static let answerLifetime = Duration.milliseconds(20)
     /// Ids last only briefly, so that a quota or a full volume soon takes effect.
     private static let idLifetime = Duration.seconds(1)
     private static let refillWait = Duration.milliseconds(100)
@@ -71,13 +77,13 @@ package final class BucketCache: Sendable {
     }
 
     /// Returns requests that read from a few known buckets, each from another server.
-    package func sampleReads(count: Int) -> [(request: HostRequest, server: String)] {
+    package func sampleReads(count: Int) -> [SampleRead] {
         state.withLock { state in
-            var reads: [(request: HostRequest, server: String)] = []
+            var reads: [SampleRead] = []
             for case (.names(let bucket), let place) in state.places {
-                let request = HostRequest(.read(RecordKey.descriptor), in: place.volume, of: bucket)
-                for server in place.servers where !reads.contains(where: { $0.server == server }) {
-                    reads.append((request, server))
+                for read in place.sampleReads(of: bucket)
+                where !reads.contains(where: { $0.server == read.server }) {
+                    reads.append(read)
                     if reads.count == count { return reads }
                 }
             }
@@ -89,6 +95,10 @@ package final class BucketCache: Sendable {
 
     func noteSilence(of server: String, now: Duration) {
         state.withLock { $0.silent[server] = now + Self.silenceTime }
+    }
+
+    func hasSilent(among servers: [String], now: Duration) -> Bool {
+        state.withLock { state in servers.contains { (state.silent[$0] ?? now) > now } }
     }
 
     func noteAnswer(of server: String, now: Duration) {
@@ -109,7 +119,7 @@ package final class BucketCache: Sendable {
                 return nil
             }
             guard place.servers.count > 1 else { return place.volume }
-            let isFresh = state.answered[first].map { now < $0 + Self.answerFreshness } ?? false
+            let isFresh = state.answered[first].map { now < $0 + Self.answerLifetime } ?? false
             return isFresh ? place.volume : nil
         }
     }

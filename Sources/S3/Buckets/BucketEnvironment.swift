@@ -49,12 +49,14 @@ package struct BucketSettings: Sendable {
 
 /// Paces the attempts at one step of a request, and ends them.
 struct Retries {
+    /// The limit that outlasts an election, or the exclusion of a replica.
+    static let usualLimit = Duration.seconds(20)
+
     private let environment: any BucketEnvironment
     private let deadline: Duration
     private var milliseconds: UInt64 = 4
 
-    /// The default limit outlasts an election, or the exclusion of a replica.
-    init(_ environment: any BucketEnvironment, within limit: Duration = .seconds(20)) {
+    init(_ environment: any BucketEnvironment, within limit: Duration = usualLimit) {
         self.environment = environment
         deadline = environment.now + limit
     }
@@ -69,8 +71,10 @@ struct Retries {
 
 extension BucketEnvironment {
     /// Asks until a leader is ready to answer.
-    func askPatiently(_ request: LeaderRequest) async throws(BucketError) -> LeaderReply {
-        var retries = Retries(self)
+    func askPatiently(_ request: LeaderRequest, within limit: Duration = Retries.usualLimit)
+        async throws(BucketError) -> LeaderReply
+    {
+        var retries = Retries(self, within: limit)
         while true {
             do {
                 return try await ask(request)

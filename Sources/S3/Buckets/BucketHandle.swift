@@ -7,6 +7,11 @@ package import Model
 /// The first response ties the request to a names volume, so it never reaches a later bucket of the
 /// same name.
 package final class BucketHandle: Sendable {
+    /// How long a read waits for a server while none of the volume's has just failed.
+    ///
+    /// The next server then gets the usual time, so that disks which are all slow still serve.
+    private static let hastyTimeout = Duration.seconds(3)
+
     package let name: BucketName
     let environment: any BucketEnvironment
     let cache: BucketCache
@@ -14,13 +19,16 @@ package final class BucketHandle: Sendable {
     /// Whether the handle comes from ``guessed()``, so that its change only assumes that the name is new.
     let isGuess: Bool
     private let began: Duration
+    /// When an ``impatient(after:)`` handle stops trying again.
+    private let lastRetry: Duration?
     private let tiedVolume = Mutex<VolumeID>(0)
 
     package init(
         _ name: BucketName, _ environment: any BucketEnvironment, _ cache: BucketCache,
-        spare: (any SpareMemory)? = nil, isGuess: Bool = false
+        spare: (any SpareMemory)? = nil, isGuess: Bool = false, lastRetry: Duration? = nil
     ) {
         self.name = name
+        self.lastRetry = lastRetry
         self.isGuess = isGuess
         self.spare = spare
         self.environment = environment
@@ -43,6 +51,18 @@ package final class BucketHandle: Sendable {
 
     /// Returns the same bucket for a new request, whose time limit begins now.
     func renewed() -> BucketHandle { BucketHandle(name, id: id, environment, cache) }
+
+    /// Returns a new handle for a caller that can do without the bucket, and waits only briefly for an outage.
+    ///
+    /// After `patience`, a call still tries each server once, unless that answers no ping.
+    package func impatient(after patience: Duration) -> BucketHandle {
+        BucketHandle(name, environment, cache, lastRetry: environment.now + patience)
+    }
+
+    /// Returns how much of a time for retries this handle has.
+    private func retryTime(_ limit: Duration) -> Duration {
+        lastRetry.map { min(limit, $0 - environment.now) } ?? limit
+    }
 
     /// Returns a handle that is tied to the cached names volume, if a change may go there without a read.
     ///
@@ -85,7 +105,7 @@ package final class BucketHandle: Sendable {
         async throws(BucketError) -> HostReply
     {
         let subject = data.map(BucketCache.Subject.data) ?? .names(name)
-        var retries = Retries(environment, within: operation.retryLimit)
+        var retries = Retries(environment, within: retryTime(operation.retryLimit))
         var place = try await place(of: subject)
         while true {
             var errors: [BucketError] = []
@@ -93,7 +113,9 @@ package final class BucketHandle: Sendable {
                 do {
                     let reply = try await send(
                         operation, in: place.volume, to: server, hasOthers: place.servers.count > 1,
-                        anticipates: anticipates)
+                        anticipates: anticipates,
+                        isHasty: operation.isPlainRead && place.servers.count > 1
+                            && !cache.hasSilent(among: place.servers, now: environment.now))
                     if data == nil { tiedVolume.withLock { $0 = place.volume } }
                     return reply
                 } catch {
@@ -131,9 +153,11 @@ package final class BucketHandle: Sendable {
     }
 
     /// Sends a request to one server, which is given up early if it is silent and the volume `hasOthers`.
+    ///
+    /// A request that `isHasty` soon gives up a server that answers pings too, as one with a hung disk does.
     func send(
         _ operation: HostRequest.Operation, in volume: VolumeID, to server: String,
-        hasOthers: Bool = false, anticipates: Bool = false
+        hasOthers: Bool = false, anticipates: Bool = false, isHasty: Bool = false
     ) async throws(BucketError) -> HostReply {
         // A change that a dead server does not answer cannot go to another, whereas a read can.
         if hasOthers, !operation.isRepeatable, !cache.hasJustAnswered(server, now: environment.now)
@@ -150,19 +174,28 @@ package final class BucketHandle: Sendable {
         if case .change(_, _, let new?) = operation, !new.extents.isEmpty { try requireTime() }
         var request = HostRequest(operation, in: volume, of: name)
         request.anticipates = anticipates
+        let sent = environment.now
         do {
             let reply = try await environment.send(
                 request, to: server,
-                timeout: operation.timeout,
-                silenceTimeout: hasOthers ? operation.silenceTimeout : nil
+                timeout: isHasty ? Self.hastyTimeout : operation.timeout,
+                silenceTimeout: hasOthers || lastRetry != nil ? operation.silenceTimeout : nil
             )
             if hasOthers { cache.noteAnswer(of: server, now: environment.now) }
             return reply
         } catch {
-            guard error.kind == .unknown, operation.isRepeatable else { throw error }
-            cache.noteSilence(of: server, now: environment.now)
-            throw BucketError(.unavailable, error.description)
+            guard error.kind == .unknown else { throw error }
+            // A change that soon ends unknown has met another one, which is not its server's fault.
+            if operation.isRepeatable || environment.now - sent >= Self.hastyTimeout {
+                cache.noteSilence(of: server, now: environment.now)
+            }
+            throw operation.isRepeatable ? BucketError(.unavailable, error.description) : error
         }
+    }
+
+    /// Returns a read for each server of the names, which succeeds only at a current replica.
+    package func sampleReads() async throws(BucketError) -> [SampleRead] {
+        try await lookUp(.names(name)).sampleReads(of: name)
     }
 
     /// Throws if a sweep may by now have taken the request's files for unused.
@@ -201,7 +234,9 @@ package final class BucketHandle: Sendable {
         if case .data(let volume) = subject { request = LeaderRequest(.locate, volume: volume) }
         do {
             let reply =
-                try await isPatient ? environment.askPatiently(request) : environment.ask(request)
+                try await isPatient
+                ? environment.askPatiently(request, within: retryTime(Retries.usualLimit))
+                : environment.ask(request)
             return cache.note(reply, for: subject, now: environment.now)
         } catch {
             if error.kind != .unavailable { cache.forget(subject) }
@@ -211,6 +246,14 @@ package final class BucketHandle: Sendable {
 }
 
 extension HostRequest.Operation {
+    /// Whether this reads one record or chunk, which takes a working server no time worth waiting for.
+    package var isPlainRead: Bool {
+        switch self {
+        case .read, .readFile: true
+        default: false
+        }
+    }
+
     /// How long one server may take; a change may have to wait for a new epoch.
     fileprivate var timeout: Duration { if case .read = self { .seconds(5) } else { .seconds(15) } }
 
@@ -223,7 +266,7 @@ extension HostRequest.Operation {
         // A new file can go to another volume.
         case .writeFile: .zero
         case .list: .seconds(45)
-        default: .seconds(20)
+        default: Retries.usualLimit
         }
     }
 }

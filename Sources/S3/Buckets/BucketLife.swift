@@ -38,6 +38,13 @@ package struct BucketLife {
         return descriptor.modified
     }
 
+    /// Throws unless a server answers for the names within `patience`.
+    ///
+    /// A listing waits far longer than that, because its index may be under construction.
+    package func requireReachable(within patience: Duration) async throws {
+        _ = try await bucket.impatient(after: patience).records.read(RecordKey.descriptor)
+    }
+
     /// Counts the objects and their bytes, by a listing of all.
     package func usage() async throws -> (objects: Int, bytes: UInt64) {
         var usage = (objects: 0, bytes: UInt64(0))

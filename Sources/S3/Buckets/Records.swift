@@ -40,12 +40,33 @@ struct Records {
             return (present == nil, present)
         } catch {
             // The gateway that sealed the bucket may have died, so this one finishes its work.
-            if error.kind == .sealed, try await BucketLife(bucket).finishDeletion() {
-                throw bucket.absence
-            }
+            if error.kind == .sealed, try await finishDeletion() { throw bucket.absence }
             guard error.kind == .conflict || error.kind == .sealed else { throw error }
             return (false, nil)
         }
+    }
+
+    /// Finishes a deletion for a change that its seal has refused, and returns whether the bucket is gone.
+    private func finishDeletion() async throws -> Bool {
+        do {
+            return try await BucketLife(bucket).finishDeletion()
+        } catch  where BucketError.mayHaveChangedName(error) {
+            // Only the seal's outcome is unknown, and not that of the refused change.
+            throw BucketError(.unavailable, "\(error)")
+        }
+    }
+
+    /// Returns whether a swap with an unknown outcome has now replaced exactly `old` on all members.
+    ///
+    /// The tag of `new` must be this request's alone. A tag never returns once it has been replaced, so
+    /// a swap of an existing record can be repeated: at most one attempt finds it. A creation cannot,
+    /// because the name is also absent after another client has deleted the new record and its chunks.
+    private func settle(_ key: NeedleKey, from old: NameRecord?, to new: NameRecord?) async throws
+        -> Bool
+    {
+        if old != nil, try await swap(key, from: old, to: new) { return true }
+        guard let new, try await read(key)?.tag == new.tag else { return false }
+        return try await swap(key, from: new, to: new)
     }
 
     /// Replaces a record, last `seen` as given, by what `decide` makes of it, and returns both.
@@ -65,11 +86,18 @@ struct Records {
         while true {
             let verdict = Result { try decide(old) }
             let new = if case .success(let new) = verdict { new } else { old }
-            let (isSwapped, present) = try await attempt(
-                key, from: old, to: new, anticipates: exchange(&isUnread, with: false))
-            if isSwapped { return (old, try verdict.get()) }
-            old = present
-            guard present == nil else { continue }
+            let outcome: (isSwapped: Bool, present: NameRecord?)
+            do {
+                outcome = try await attempt(
+                    key, from: old, to: new, anticipates: exchange(&isUnread, with: false))
+            } catch  where BucketError.mayHaveChangedName(error) {
+                // No later failure says anything about the first attempt, whose outcome stays unknown.
+                guard (try? await settle(key, from: old, to: new)) == true else { throw error }
+                outcome = (true, nil)
+            }
+            if outcome.isSwapped { return (old, try verdict.get()) }
+            old = outcome.present
+            guard old == nil else { continue }
             try await retries.pause(
                 after: BucketError(.unavailable, "too many requests change this name"))
             old = try await read(key)

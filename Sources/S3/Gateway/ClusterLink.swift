@@ -10,12 +10,6 @@ package import Sockets
 
 /// A gateway's connections to the masters and the volume servers.
 package final class ClusterLink: Sendable {
-    /// The volume server in the same process, which is called without the network.
-    package typealias Neighbor = (
-        url: String, perform: @Sendable (HostRequest, Loop) async throws(BucketError) -> HostReply,
-        answerAtOnce: @Sendable (HostRequest) -> HostReply?
-    )
-
     /// The link for tasks that run on one event loop.
     package struct OnLoop: Sendable {
         fileprivate let link: ClusterLink
@@ -84,21 +78,31 @@ extension ClusterLink.OnLoop {
     ///
     /// The probe is an empty request, for which a server that admits the gateway returns 400.
     func failure(of server: String) async -> String? {
-        let result = await withCheckedContinuation { continuation in
-            let head = ClientRequest.head(
-                "POST", HostRequest.path, to: server, headers: [("Content-Length", "0")])
-            var message = ClientRequest(address: server, head: head)
-            message.identity = server
-            message.timeout = Self.probeTimeout
-            link.http.send(message, on: loop) { continuation.resume(returning: $0) }
-        }
-        switch result {
+        switch await probe(server, "POST", HostRequest.path) {
         case .failure(let error): return "\(error)"
         case .success(let response) where response.status == 400: return nil
         case .success(let response):
             let reason =
                 response.head.header(AccessControl.refusalHeader) ?? String(buffer: response.body)
             return "status \(response.status): \(reason)"
+        }
+    }
+
+    /// Returns whether a volume server has a disk that responds, and is not stopping.
+    func isHealthy(_ server: String) async -> Bool {
+        (try? await probe(server, "GET", "/healthz").get())?.status == 200
+    }
+
+    private func probe(_ server: String, _ method: String, _ path: String) async
+        -> Result<ClientResponse, ClientError>
+    {
+        await withCheckedContinuation { continuation in
+            let head = ClientRequest.head(
+                method, path, to: server, headers: [("Content-Length", "0")])
+            var message = ClientRequest(address: server, head: head)
+            message.identity = server
+            message.timeout = Self.probeTimeout
+            link.http.send(message, on: loop) { continuation.resume(returning: $0) }
         }
     }
 }
@@ -111,7 +115,7 @@ extension ClusterLink.OnLoop: BucketEnvironment {
         let master: String
         do {
             (response, master) = try await link.masters.askMaster(
-                "finding a bucket", request.target, method: "POST")
+                "finding a bucket", request.target, method: "POST", isRepeatable: true)
         } catch {
             throw BucketError(.unavailable, "\(error)")
         }
@@ -137,7 +141,8 @@ extension ClusterLink.OnLoop: BucketEnvironment {
         async throws(BucketError) -> HostReply
     {
         if let neighbor = link.neighbor, neighbor.url == server {
-            return try await neighbor.perform(request, loop)
+            return try await neighbor.send(
+                request, on: loop, timeout: timeout, hasOthers: silenceTimeout != nil)
         }
         let result = await withCheckedContinuation { continuation in
             var message = ClientRequest(

@@ -1,13 +1,15 @@
 import BucketMessages
 import Buckets
 import Locks
+import Model
 import Sockets
 
 /// Decides whether a load balancer should send requests to this gateway.
 ///
-/// The gateway is ready if it reaches the leader and a volume server. It is also ready if it can read
-/// some bucket's names from a current replica, because the loss of the masters stops no read. A gateway
-/// whose machine is cut off can do neither, and one on a mirror's fenced site is never ready.
+/// The gateway is ready if it can read some bucket's names from a current replica, on a server whose
+/// disks do not all hang. It needs no leader for that, because the loss of the masters stops no read.
+/// While the leader has no bucket to test, a server with a working disk is enough. A gateway whose
+/// machine is cut off is not ready, and neither is one on a mirror's fenced site.
 final class Readiness: Sendable {
     /// One check, whose result all callers share until it expires.
     private struct Check {
@@ -52,44 +54,63 @@ final class Readiness: Sendable {
         return await result.value
     }
 
-    /// Tries both ways to be ready, and returns at the first success.
+    /// Tries the leader's sample and the known buckets, and returns at the first success.
     ///
     /// The calls are no child tasks, because one to a silent machine takes long and ignores
     /// cancellation. A task group would wait for it.
     private func reachesCluster(_ cluster: ClusterLink.OnLoop) async -> Bool {
         let (stream, successes) = AsyncStream.makeStream(of: Void.self)
-        cluster.spawn { await Self.probeServers(cluster, successes) }
-        let reads = cluster.loop.spawn { [self] in
-            // The leader usually answers in this time, and the check then cancels the reads.
+        cluster.spawn { await self.trySample(cluster, successes) }
+        let further = cluster.loop.spawn { [self] in
+            defer { successes.finish() }
+            // The leader's sample usually succeeds in this time, and the check then cancels the rest.
             guard (try? await cluster.sleep(Self.leaderTime)) != nil else { return }
-            readNames(cluster, successes)
-            try? await cluster.sleep(Self.timeout - Self.leaderTime)
-            successes.finish()
+            Self.begin(cache.sampleReads(count: Self.sampleCount), cluster, successes)
+            // A second sample outlasts the moment in which a bucket is being created or deleted.
+            guard (try? await cluster.sleep(Self.timeout / 2 - Self.leaderTime)) != nil else {
+                return
+            }
+            cluster.spawn { await self.trySample(cluster, successes) }
+            try? await cluster.sleep(Self.timeout / 2)
         }
-        defer { reads.cancel() }
+        defer { further.cancel() }
         for await _ in stream { return true }
         return false
     }
 
-    /// Asks the leader for some volume servers, and probes each of them.
-    private static func probeServers(_ cluster: ClusterLink.OnLoop, _ successes: Successes) async {
+    /// Reads from the buckets that the leader suggests, or probes its servers if it suggests none.
+    private func trySample(_ cluster: ClusterLink.OnLoop, _ successes: Successes) async {
+        let sample: LeaderReply
         do {
-            for server in try await cluster.ask(LeaderRequest(.sample)).servers {
-                cluster.spawn { if await cluster.failure(of: server) == nil { successes.yield() } }
-            }
+            sample = try await cluster.ask(LeaderRequest(.sample))
         } catch {
             // The leader of a fenced site refuses in this way, which ends the check at once.
             if error.kind == .standby { successes.finish() }
+            return
+        }
+        for name in sample.buckets.compactMap({ BucketName($0) }) {
+            cluster.spawn { [cache] in
+                let reads = try? await BucketHandle(name, cluster, cache).sampleReads()
+                Self.begin(reads ?? [], cluster, successes)
+            }
+        }
+        for server in sample.servers where sample.buckets.isEmpty {
+            cluster.spawn {
+                guard await cluster.failure(of: server) == nil else { return }
+                if await cluster.isHealthy(server) { successes.yield() }
+            }
         }
     }
 
-    /// Begins to read from the servers that have the names of buckets that this gateway knows.
-    private func readNames(_ cluster: ClusterLink.OnLoop, _ successes: Successes) {
-        for (request, server) in cache.sampleReads(count: Self.sampleCount) {
+    private static func begin(
+        _ reads: [SampleRead], _ cluster: ClusterLink.OnLoop, _ successes: Successes
+    ) {
+        for (request, server) in reads {
             cluster.spawn {
                 let reply = try? await cluster.send(
-                    request, to: server, timeout: Self.timeout, silenceTimeout: .zero)
-                if reply != nil { successes.yield() }
+                    request, to: server, timeout: timeout, silenceTimeout: .zero)
+                // The page cache can answer for a disk that hangs.
+                if reply != nil, await cluster.isHealthy(server) { successes.yield() }
             }
         }
     }

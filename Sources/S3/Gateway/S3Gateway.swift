@@ -161,7 +161,7 @@ package final class S3Gateway: RequestHandler {
             }
             throw S3Error(
                 .serviceUnavailable,
-                "this gateway reaches neither the leader nor a current replica, or its site is fenced"
+                "this gateway cannot read from any bucket or disk, or its site is fenced: see `weed status`"
             )
         }
         let call = context.call

@@ -32,6 +32,8 @@ struct VolumeRoutes: RequestHandler {
         }
     }
 
+    func reasonToGiveUp(after wait: Duration) -> String? { service.reasonToGiveUp(after: wait) }
+
     private func route(_ request: HTTPRequest, _ exchange: Exchange, _ target: Target) {
         switch request.method {
         case .get, .head:
@@ -104,6 +106,8 @@ struct VolumeRoutes: RequestHandler {
 /// Routes the requests on the public port, which is read-only.
 struct PublicRoutes: RequestHandler {
     let routes: VolumeRoutes
+
+    func reasonToGiveUp(after wait: Duration) -> String? { routes.reasonToGiveUp(after: wait) }
 
     func handle(_ request: HTTPRequest, _ exchange: Exchange) {
         let service = routes.service

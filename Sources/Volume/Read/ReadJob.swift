@@ -84,11 +84,24 @@ struct ReadJob: Sendable {
             {
             case .found(let needle): respond(needle)
             case .notFound: notFound(volume)
-            case .wouldBlock:
-                onReadThread(in: volume) { try load(from: volume) }
+            case .wouldBlock: readFromDisk(volume)
             }
         } catch {
             fail(error)
+        }
+    }
+
+    /// Serves a read that needs the disk; while that hangs, the other replicas are asked first.
+    private func readFromDisk(_ volume: Volume) {
+        let readHere = { onReadThread(in: volume) { try load(from: volume) } }
+        // After a stall, the disk's queue refuses the read at once, and `recover` passes it on.
+        guard let monitor = volume.monitor, monitor.isHanging, monitor.stall == nil, isConfirmed,
+            let forwarder = context.forwarder,
+            case .ask(let detour) = context.replicas.readStep(
+                afterErrorIn: volume, mayForward: mayForward)
+        else { return readHere() }
+        forwarder.locate(detour.peers, of: volume.id, on: exchange.loop) { peers in
+            forwarder.forward(self, to: peers.shuffled(), skipsSlowPeers: true) { _ in readHere() }
         }
     }
 

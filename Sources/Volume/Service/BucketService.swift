@@ -40,6 +40,12 @@ package final class BucketService: Sendable {
     {
         let client = ChangeClient(inputEnd)
         return try await host.perform(request) { [path] change, volume in
+            // The other members can go on without this one, unless the change gets stuck here first.
+            if volume.monitor?.isHanging == true,
+                (path.replicas.members(of: volume)?.count ?? 0) > 1
+            {
+                return .failure(.busy("the disk of volume \(volume.id) does not respond"))
+            }
             var mutation = Mutation(change)
             mutation.client = client
             return await withCheckedContinuation { continuation in

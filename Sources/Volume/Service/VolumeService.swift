@@ -344,6 +344,18 @@ public final class VolumeService: Sendable {
             && directories.all.enumerated().contains { $1.stall == nil && store.isInService($0) }
     }
 
+    /// Returns why to give up a request that has made no progress for `wait`, or `nil` to wait on.
+    ///
+    /// A stall fails the requests that are queued for the disk, but nothing can interrupt the calls
+    /// that have begun. One request can need several directories, so a stall of any counts.
+    package func reasonToGiveUp(after wait: Duration) -> String? {
+        guard wait >= configuration.stallTimeout,
+            directories.all.contains(where: { $0.stall != nil })
+        else { return nil }
+        return "a disk of this server does not respond, so a change may still take effect: "
+            + "try again, and see `weed status`"
+    }
+
     var isStopping: Bool { state.withLock { $0.isStopping } }
 
     /// The masters that the last heartbeat response named.

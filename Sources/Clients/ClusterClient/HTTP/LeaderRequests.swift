@@ -51,9 +51,10 @@ extension ClusterClient {
 
     /// Sends a request to the leader, or to a master that forwards it, and returns the response.
     ///
-    /// If no master has a leader, the result is the last 502 or 503 response.
+    /// If no master has a leader, the result is the last 502 or 503 response. A GET, or a request that
+    /// `isRepeatable`, also goes through another master if only the link to the leader is broken.
     package func askMaster(
-        _ what: String, _ path: String, method: String = "GET"
+        _ what: String, _ path: String, method: String = "GET", isRepeatable: Bool = false
     ) async throws(ClusterError) -> (Response, String) {
         var tried = Set<String>()
         var reasons = [String]()
@@ -68,7 +69,9 @@ extension ClusterClient {
             }
             guard let master = next.take(), tried.insert(master).inserted else { break }
             do throws(ClusterError) {
-                let response = try await ask(what, watching: master, path, method: method)
+                let response = try await ask(
+                    what, watching: master, path, method: method,
+                    isRepeatable: isRepeatable || method == "GET")
                 // A master without a leader responds with 502 or 503. Another may have a leader.
                 guard [502, 503].contains(response.status) else { return (response, master) }
                 waiting = (response, master)
@@ -97,12 +100,12 @@ extension ClusterClient {
     }
 
     /// Sends a request to one master, and gives it up if that master hangs and another serves.
-    private func ask(_ what: String, watching master: String, _ path: String, method: String)
-        async throws(ClusterError) -> Response
-    {
+    private func ask(
+        _ what: String, watching master: String, _ path: String, method: String, isRepeatable: Bool
+    ) async throws(ClusterError) -> Response {
         let result = await finder.watching(master) { choice in
             // A slow leader would carry out a change twice if a follower forwarded it again.
-            choice.master != master && (method == "GET" || choice.leader?.http != master)
+            choice.master != master && (isRepeatable || choice.leader?.http != master)
         } _: { () -> Result<Response, ClusterError> in
             do throws(ClusterError) {
                 return .success(try await ask(what, ClusterRequest(master, path, method: method)))

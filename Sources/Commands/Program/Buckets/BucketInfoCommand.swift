@@ -46,8 +46,10 @@ struct BucketInfoCommand: Runnable {
         let session = try BucketSession(admin)
         let storage = try BucketStorageState.read(bucket, at: admin.masters)
         // What the leader knows is still worth showing while the names cannot be read.
+        let patience = storage.isReadable ? BucketSession.showPatience : .zero
         let contents = Result { [name] in
             try session.run(in: name) {
+                try await BucketLife($0).requireReachable(within: patience)
                 let usage = try await BucketLife($0).usage()
                 let documents = try await BucketDocuments(of: $0)
                 let uploads = try await BucketLife($0).uploadCount()

@@ -37,7 +37,11 @@ struct BucketListCommand: Runnable {
                 json.object { json in
                     json.field("bucket", name)
                     do {
-                        let usage = try session.run(in: name) { try await BucketLife($0).usage() }
+                        let patience = failures == 0 ? BucketSession.showPatience : .zero
+                        let usage = try session.run(in: name) {
+                            try await BucketLife($0).requireReachable(within: patience)
+                            return try await BucketLife($0).usage()
+                        }
                         json.field("objects", usage.objects)
                         json.field("bytes", usage.bytes)
                         table.add(name, "\(usage.objects)", Quantity.size(usage.bytes), "")

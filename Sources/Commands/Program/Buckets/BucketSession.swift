@@ -21,6 +21,9 @@ struct BucketSession: BucketAccess {
         throw UsageError(BucketName.rule + (meant.map { "; did you mean \($0)?" } ?? ""))
     }
 
+    /// How long a command that only shows buckets waits for those that are away.
+    static let showPatience = Duration.seconds(5)
+
     let link: ClusterLink.OnLoop
     private let cache: BucketCache
 

@@ -26,7 +26,7 @@ struct GatewayPart: Sendable {
 
     init(
         _ settings: GatewaySettings, _ process: ProcessSettings, _ context: ServerProcess.Context,
-        masters: MasterList, neighbor: ClusterLink.Neighbor? = nil
+        masters: MasterList, neighbor: Neighbor? = nil
     ) async throws(CommandFailure) {
         let flags = settings.flags
         let logger = context.logger

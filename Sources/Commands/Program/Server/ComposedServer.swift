@@ -1,6 +1,7 @@
 import BucketMessages
 import ClusterClient
 import CommandSupport
+import Gateway
 import Log
 import Master
 import Volume
@@ -62,16 +63,9 @@ enum ComposedServer {
         var gateway: GatewayPart?
         do throws(CommandFailure) {
             if let settings = configuration.gateway {
-                let buckets = volume.service.buckets
                 gateway = try await GatewayPart(
                     settings, process, context, masters: masters,
-                    neighbor: (
-                        volume.service.url,
-                        { request, loop throws(BucketError) in
-                            try await buckets.perform(request, on: loop)
-                        },
-                        { buckets.answerAtOnce($0) }
-                    ))
+                    neighbor: Neighbor(volume.service))
             }
         } catch {
             await supervised?.stop()

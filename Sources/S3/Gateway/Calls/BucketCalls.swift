@@ -10,6 +10,8 @@ struct BucketCalls {
     private static let deleteLimit = Removal.batchLimit
     /// The number of buckets that one call asks at a time.
     private static let window = 64
+    /// How long ListBuckets waits for all the buckets that are away.
+    private static let listPatience = Duration.seconds(1)
     /// The region that every bucket reports.
     private static let region = "us-east-1"
 
@@ -30,7 +32,8 @@ struct BucketCalls {
         }
         let names = all.prefix(try context.call.number("max-buckets", in: 1...10_000) ?? .max)
         // A bucket whose servers are down is listed all the same, without its true time.
-        let times = await names.map(context.bucket).mapConcurrently(window: window) {
+        let buckets = names.map { context.bucket($0).impatient(after: listPatience) }
+        let times = await buckets.mapConcurrently(window: window) {
             try await BucketLife($0).creationTime()
         }
         return .document("ListAllMyBucketsResult") { xml in
