@@ -53,9 +53,4 @@ extension ReplicaHost {
                 || state.standby?.isMember == true
         } ?? false
     }
-
-    /// Returns the number of writes and deletes that have started and not yet finished.
-    package func admittedChanges(of volume: Volume) -> Int {
-        replica(volume)?.state.withLock { $0.admitted } ?? 0
-    }
 }

@@ -20,7 +20,7 @@ package protocol DirectoryTenant: Sendable {
 struct DirectoryWatch: Sendable {
     private let number: Int
     private let table: VolumeStore.Table
-    private let space: DirectorySpace
+    private let workers: DirectoryWorkers
     private let configuration: StoreConfiguration
     private let environment: VolumeEnvironment
     private let health: DirectoryHealth
@@ -32,7 +32,7 @@ struct DirectoryWatch: Sendable {
         guard let monitor = store.monitors[number] else { return nil }
         self.number = number
         table = store.table
-        space = store.space
+        workers = store.workers[number]
         health = monitor.health
         configuration = store.configuration
         environment = store.environment(number)
@@ -50,7 +50,7 @@ struct DirectoryWatch: Sendable {
             withdraw(after: error)
             return false
         }
-        return !health.hasFailed && space.isMounted(number) && restore()
+        return !health.hasFailed && workers.isMounted && restore()
     }
 
     /// Returns a probe for the data disk, and another one if the indexes have their own directory.

@@ -63,7 +63,7 @@ extension VolumeStore {
             willSwitch: { [self] () throws(NeedleError) in
                 // The copy may have taken hours, and the leader that asked for it may be gone.
                 let path = configuration.directories[target].path
-                guard space.isMounted(target) else { throw .io("\(path) was unmounted") }
+                guard workers[target].isMounted else { throw .io("\(path) was unmounted") }
                 guard !closedDirectories.contains(directoryIDs[target]) else {
                     throw .invalid("\(path) is being drained")
                 }

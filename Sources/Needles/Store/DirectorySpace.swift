@@ -177,8 +177,6 @@ struct DirectorySpace: Sendable {
     let readOnly: Set<Int>
     /// The usable directories, grouped by file system.
     let fileSystems: [[Int]]
-    /// The id that each of ``fileSystems`` had at startup.
-    private let fileSystemIDs: [UInt64?]
 
     init(
         _ configuration: StoreConfiguration, table: VolumeStore.Table, failures: [String?],
@@ -211,7 +209,6 @@ struct DirectorySpace: Sendable {
             }
         }
         fileSystems = groups.map(\.members)
-        fileSystemIDs = groups.map(\.id)
         for number in fileSystems.joined() {
             gates[number].onExhaustion { [self] in measure(number) }
         }
@@ -348,15 +345,6 @@ struct DirectorySpace: Sendable {
         _ = try? workers[number].disk.space(at: configuration.directories[number].path)
     }
 
-    /// Returns `false` if a directory's path leads to another file system than at startup; blocks.
-    func isMounted(_ number: Int) -> Bool {
-        let path = configuration.directories[number].path
-        guard let group = fileSystems.firstIndex(where: { $0.contains(number) }),
-            let first = fileSystemIDs[group], let now = workers[number].disk.fileSystemID(at: path)
-        else { return true }
-        return now == first
-    }
-
     /// Runs the ``WriteProbe`` of a directory, and logs a change; blocks.
     func probeWrites(_ number: Int, logger: Logger) {
         let status = latest.state.withLock { $0.readings[number].status }
@@ -365,7 +353,7 @@ struct DirectorySpace: Sendable {
             status.problem == nil || status.failsWrites
         else { return }
         let before = probe.failure
-        probe.run(in: status.path, on: workers[number].disk, isMounted: isMounted(number))
+        probe.run(in: status.path, on: workers[number].disk, isMounted: workers[number].isMounted)
         switch (before, probe.failure) {
         case (nil, let failure?): logger.error("\(failure)")
         case (_?, nil): logger.notice("\(status.path) takes writes again")

@@ -16,13 +16,15 @@ struct DirectoryWorkers: Sendable {
     let closing = Platform.Semaphore()
     let readers = ReaderThreads()
 
-    init(_ path: String, _ configuration: StoreConfiguration) {
+    init(_ path: String, _ configuration: StoreConfiguration, isUsable: Bool) {
         let monitor = configuration.stallTimeout.map {
             DiskMonitor(path: path, timeout: $0, isShared: configuration.directories.count > 1)
         }
         self.monitor = monitor
         if let monitor {
-            disk = MonitoredDisk(base: configuration.disk, monitor: monitor)
+            disk = MonitoredDisk(
+                base: configuration.disk, monitor: monitor,
+                firstFileSystem: isUsable ? configuration.disk.fileSystemID(at: path) : nil)
         } else {
             disk = configuration.disk
         }
@@ -32,6 +34,9 @@ struct DirectoryWorkers: Sendable {
     }
 
     var isStalled: Bool { monitor?.stall != nil }
+
+    /// See ``MonitoredDisk/isMounted``; blocks.
+    var isMounted: Bool { (disk as? MonitoredDisk)?.isMounted ?? true }
 }
 
 extension VolumeStore {

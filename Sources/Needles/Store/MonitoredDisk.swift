@@ -3,19 +3,37 @@ import Synchronization
 
 /// A wrapper around a disk that lets a ``DiskMonitor`` time the calls, to detect a slow or stalled
 /// disk, and that reports errors to its ``DirectoryHealth``.
+///
+/// It creates no file in a directory whose disk was unmounted, which would lie under the mount point.
 struct MonitoredDisk: Disk {
     let base: any Disk
     let monitor: DiskMonitor
+    /// The file system that the directory was on at the start, if it was usable.
+    let firstFileSystem: UInt64?
+
+    /// Whether the directory's path leads to no other file system than at the start; blocks.
+    var isMounted: Bool {
+        guard let firstFileSystem, let now = fileSystemID(at: monitor.path) else { return true }
+        return now == firstFileSystem
+    }
+
+    /// Refuses a new file at once, whereas the periodic probe notices an unmount only seconds later.
+    private func requireMounted(for path: String) throws(DiskError) {
+        guard path.hasPrefix(monitor.path), !isMounted else { return }
+        throw DiskError(call: "open", path: path, code: DiskError.unmounted)
+    }
 
     func open(_ path: String, _ mode: OpenMode) throws(DiskError) -> any DiskFile {
         let open = { () throws(DiskError) in try base.open(path, mode) }
         let creates = mode == .create || mode == .createOrTruncate
+        if creates { try requireMounted(for: path) }
         return MonitoredFile(
             try creates ? monitor.measureWrite(open) : monitor.measureAccess(open), monitor)
     }
 
     func openNameless(in directory: String) throws(DiskError) -> any DiskFile {
-        MonitoredFile(
+        try requireMounted(for: directory)
+        return MonitoredFile(
             try monitor.measureWrite { () throws(DiskError) in try base.openNameless(in: directory)
             },
             monitor)

@@ -94,15 +94,6 @@ extension VolumeStore {
                 needsSlot: needsSlot && CollectionKind(collection).takesSlot)
             return (number, try reserve(name, in: number, isIncoming: isIncoming))
         }
-        // The periodic probe notices an unmount only seconds later, and by then the volume would be
-        // under the mount point. This check blocks, so it is made outside the lock.
-        guard space.isMounted(number) else {
-            table.state.withLock { state in
-                state.slots[id] = nil
-                state.incoming.remove(id)
-            }
-            throw .io("\(configuration.directories[number].path) was unmounted")
-        }
         table.closeWithdrawn(id)
         // The masters now stop asking for volumes, so the log has to say why.
         if let refusal = configuration.refusalOfNewVolume(at: count) {

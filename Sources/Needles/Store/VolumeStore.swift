@@ -174,12 +174,14 @@ public final class VolumeStore: Sendable {
         served = table.state.withLock { $0.slots.served }
         let found = try VolumeStore.open(configuration, inventory)
         let usable = found.compactMap { try? $0.get() }
-        let workers = configuration.directories.map { DirectoryWorkers($0.path, configuration) }
-        self.workers = workers
         let failures = zip(configuration.directories, found).map {
             (configuration.obstacle ?? $0.absence).map(DirectoryProblem.absent)
                 ?? VolumeStore.failure($1)
         }
+        let workers = zip(configuration.directories, failures).map {
+            DirectoryWorkers($0.path, configuration, isUsable: $1 == nil)
+        }
+        self.workers = workers
         space = DirectorySpace(
             configuration, table: table, failures: failures,
             readOnly: overlay.directories, workers: workers)

@@ -16,21 +16,6 @@ extension Volume {
         VolumeHold(rawValue: held.load(ordering: .sequentiallyConsistent)) ?? .none
     }
 
-    /// Refuses all changes until ``resume()``, and waits for earlier ones to finish.
-    ///
-    /// Blocks. A marker file keeps the volume sealed across a restart.
-    package func seal() throws(NeedleError) {
-        try changeHoldFile { () throws(DiskError) in
-            // A volume on a read-only file system accepts no changes anyway.
-            guard !environment.disk.isReadOnly(at: paths.directory) else { return }
-            try VolumeHold.createHoldFile(paths, on: environment.disk)
-        }
-        held.store(VolumeHold.sealed.rawValue, ordering: .sequentiallyConsistent)
-        changeSignal.raise()
-        try settle()
-        try syncIfDirty()
-    }
-
     /// Writes the marker file without changing ``hold``, so that the volume next opens sealed.
     ///
     /// Blocks. Does nothing in a directory that cannot be written.

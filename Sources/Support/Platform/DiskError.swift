@@ -24,6 +24,8 @@ public struct DiskError: Error, Sendable, Equatable, CustomStringConvertible {
     public static var badDescriptor: CInt { EBADF }
     /// The code of a full device.
     public static var deviceFull: CInt { ENOSPC }
+    /// The code for a directory whose disk is no longer mounted.
+    package static var unmounted: CInt { ENOMEDIUM }
 
     /// Whether the device, or the owner's quota, is full.
     public var isNoSpace: Bool { code == ENOSPC || code == EDQUOT }
@@ -50,6 +52,7 @@ public struct DiskError: Error, Sendable, Equatable, CustomStringConvertible {
     private var advice: String {
         switch code {
         case ENOSPC where call.hasPrefix("open"): "; check the free inodes too (df -i)"
+        case ENOMEDIUM: "; its disk was unmounted or replaced"
         case EFBIG where call != "read": "; check the limit on file sizes (ulimit -f)"
         default: Shortage.advice(for: code)
         }

@@ -4,8 +4,7 @@ import Testing
 
 /// Operations that begin while another one is halfway done.
 @Suite struct OverlappingMaintenanceTests {
-    @Test(arguments: [false, true])
-    func durabilityDoesNotRelyOnAnUnfinishedSync(isSealing: Bool) throws {
+    @Test func durabilityDoesNotRelyOnAnUnfinishedSync() throws {
         let disk = FaultyDisk()
         let bench = Bench(disk: disk)
         bench.sync = .none
@@ -17,7 +16,7 @@ import Testing
         disk.fail { call, _ in
             guard call == .sync else { return nil }
             disk.heal()
-            #expect(throws: Never.self) { try isSealing ? volume.seal() : volume.makeDurable() }
+            #expect(throws: Never.self) { try volume.makeDurable() }
             return nil
         }
         try volume.syncIfDirty()

@@ -171,6 +171,23 @@ import Testing
         rebuilt.close()
     }
 
+    @Test func noFileIsCreatedUnderTheMountPointOfADiskThatHasGone() throws {
+        let scratch = Scratch()
+        let disk = SmallDisk([(scratch.path, 1 << 30)])
+        var configuration = StoreConfiguration.server([scratch.path], disk: disk)
+        configuration.stallTimeout = .seconds(60)
+        let store = try VolumeStore(configuration, logger: quiet)
+        defer { store.close() }
+        disk.isUnmounted.withLock { $0 = true }
+        // Shards are written through this disk.
+        let refusal = #expect(throws: DiskError.self) {
+            try store.monitoredDisk(ofDirectory: 0).open(scratch.file("1.s00"), .create)
+        }
+        #expect(refusal?.description.contains("its disk was unmounted") == true)
+        #expect(throws: NeedleError.self) { try store.createPlain(1) }
+        #expect(!scratch.names.contains { $0.hasPrefix("1.") })
+    }
+
     @Test(arguments: [true, false])
     func aReadOnlyFileSystemIsServedAndLeftAlone(hasIndex: Bool) throws {
         let scratch = Scratch()
@@ -198,7 +215,6 @@ import Testing
         #expect(throws: NeedleError.self) {
             try VolumeStore(.server([scratch.path], disk: disk), logger: quiet)
         }
-        try served.seal()
         try served.resume()
         let temporary = store.writableDirectories[0]
         store.close()

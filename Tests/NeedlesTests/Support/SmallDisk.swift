@@ -15,6 +15,8 @@ final class SmallDisk: Disk {
     let foreign = Mutex<UInt64>(0)
     /// Paths that are mounted read-only.
     let readOnly = Mutex<[String]>([])
+    /// Whether all paths lead to the file system under their mount points.
+    let isUnmounted = Mutex(false)
 
     init(_ mounts: [(path: String, total: UInt64)]) {
         self.mounts = mounts
@@ -45,7 +47,8 @@ final class SmallDisk: Disk {
     }
 
     func fileSystemID(at path: String) -> UInt64? {
-        mounts.firstIndex { path.hasPrefix($0.path) }.map { UInt64($0) }
+        if isUnmounted.withLock({ $0 }) { return .max }
+        return mounts.firstIndex { path.hasPrefix($0.path) }.map { UInt64($0) }
     }
 
     func isReadOnly(at path: String) -> Bool { readOnly.withLock { $0.contains(path) } }

@@ -10,7 +10,10 @@ import Testing
         var volume = try bench.create()
         try volume.put(1, pattern(1, 100))
         try volume.put(2, pattern(2, 100))
-        try volume.seal()
+        try volume.sealAtNextOpen()
+        #expect(volume.hold == .none)
+        volume.close()
+        volume = try bench.open().volume
         #expect(throws: NeedleError.moving(1)) { try volume.put(3, [1]) }
         #expect(throws: NeedleError.moving(1)) { try volume.drop(1) }
         #expect(volume.hold == .sealed)

@@ -18,9 +18,11 @@ import Testing
         let bench = Bench()
         var volume = try bench.createReplicated()
         for key in NeedleKey(1)...2 { try volume.put(key, pattern(key, 100)) }
+        try volume.sealAtNextOpen()
+        volume.close()
+        volume = try bench.open().volume
         try volume.rememberReadOnly(true, canDelete: false)
         volume.setReadOnly("marked", canDelete: false)
-        try volume.seal()
         try volume.reconcile([write(1, seed: 10, cookie: 7), .delete(2), .delete(3)])
         volume.close()
         volume = try bench.open().volume

@@ -47,7 +47,10 @@ import Testing
         switch random.next() % 26 {
         case 0: if flag { try store.delete(id) } else { try store.unmount(id) }
         case 1: volume.setReadOnly(flag ? "marked" : nil)
-        case 2: try volume.seal()
+        case 2:
+            try volume.sealAtNextOpen()
+            try store.unmount(id)
+            try store.mount(id)
         case 3, 4: if flag { volume.releaseHold() } else { try volume.resume() }
         case 5: try volume.configure(ReplicaPlacement(stored: flag ? 1 : 0))
         case 6: host.configured(volume)

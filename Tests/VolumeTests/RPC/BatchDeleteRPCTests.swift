@@ -2,10 +2,10 @@ import Model
 import Needles
 import RPC
 import ReplicaControl
-import Replication
 import Testing
 import WireMessages
 
+@testable import Replication
 @testable import Volume
 @testable import VolumeAPI
 
@@ -22,7 +22,9 @@ struct BatchDeleteRPCTests {
             let volume = try #require(service.store.volume(3))
             let slot = try #require(hintLog.beginReplay(Hint(id)))
             async let results = Self.delete(["\(id)"], on: service)
-            try await cluster.until { service.replicas.admittedChanges(of: volume) == 1 }
+            try await cluster.until {
+                service.replicas.replica(volume)?.state.withLock { $0.admitted } == 1
+            }
             #expect(try volume.isLive(id.key))
             hintLog.endReplay(Hint(id), slot, isEqual: true)
             #expect(try await results.map(\.status) == [202])
