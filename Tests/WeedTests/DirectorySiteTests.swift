@@ -112,8 +112,8 @@ import Testing
     @Test(arguments: layouts, DirectorySite.Kind.allCases)
     func anAbsentDiskIsNoticedByFstabOrByTheRecord(layout: Layout, kind: DirectorySite.Kind) {
         let record = layout.site(kind, layout.present, used(kind)).record
-        // An earlier accident may have left a store under the mount point.
-        for content in [.missing, .unused, used(kind, "stray")] {
+        // An earlier accident, or a move to the disk, may have left a store under the mount point.
+        for content in [.missing, .unused, used(kind, "stray"), used(kind)] {
             let absence = layout.site(kind, layout.absent, content, hasFstab: false)
                 .absence(after: record)
             #expect(absence?.hasPrefix("no disk is mounted at /") == true)
@@ -149,14 +149,16 @@ import Testing
         let isAmbiguous = record.boundDirectory != nil && again.record.boundDirectory != nil
         let back = layout.site(kind, layout.present, used(kind)).absence(after: again.record)
         #expect((back != nil) == isAmbiguous)
-        #expect(layout.site(.data, layout.absent, used(.data)).absence(after: moved(record)) == nil)
     }
 
-    /// Returns the record of a data directory that was then copied with its id.
-    private func moved(_ record: DirectorySite.Record) -> DirectorySite.Record {
-        var record = record
-        record.id = "old"
-        return record
+    @Test(arguments: layouts)
+    func theFilesOfAnAbsentDiskAreKnown(layout: Layout) {
+        let record = layout.site(.backup, layout.present, used(.backup)).record
+        let absent = layout.site(.backup, layout.absent, .missing, hasFstab: false)
+        let file = layout.resolved + "/metrics"
+        #expect(absent.lacksDisk(of: file, after: record))
+        #expect(!absent.lacksDisk(of: "/elsewhere/metrics", after: record))
+        #expect(!layout.site(.backup, layout.present, .missing).lacksDisk(of: file, after: nil))
     }
 
     @Test(arguments: DirectorySite.Kind.allCases)

@@ -194,8 +194,8 @@ def full() -> list[Step]:
             "s3-clients": "Tests/System/s3/s3_clients.py --only aws,boto3,examples",
             "s3-backup": "Tests/System/s3/s3_backup.py --only objects,lost,overwritten,halved,exported",
             "s3-drills": "Tests/System/s3/s3_drills.py --only dead_disk,replaced_disk,full,frozen,one_closed,all_replicas,readiness,first_puts",
-            "s3-disks": "Tests/System/s3/s3_disks.py --only refusals,processes,swaps,mirror,odd_disks,conversion,growth,late_master,"
-                        "late_disks,left_behind,detached,late_state,odd_mounts,stored",
+            "s3-disks": "Tests/System/s3/s3_disks.py --only refusals,processes,swaps,hung_swap,mirror,odd_disks,conversion,growth,late_master,"
+                        "late_disks,left_behind,moved,bare_backup,detached,late_state,odd_mounts,stored",
             "s3-waits": "Tests/System/s3/s3_waits.py --only hung_of_three,cut_server,cut_leader,away,first_bucket",
             "s3-mirror": "Tests/System/s3/s3_mirror.py --only recreated,takeover,snapshot",
             "s3-rules": "Tests/System/s3/s3_rules.py --only replication,quota",

@@ -1,9 +1,11 @@
 #define _GNU_SOURCE
 #include "CRuntime.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <signal.h>
 #include <spawn.h>
+#include <stdlib.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -56,10 +58,23 @@ int weed_child_spawn(const char *words, int count, int *channel) {
     return child;
 }
 
-int weed_child_exit_status(int child) {
+_Bool weed_child_has_ended(int child, int *status) {
     siginfo_t info = {0};
-    while (waitid(P_PID, child, &info, WEXITED | WNOWAIT) != 0 && errno == EINTR) {}
-    return info.si_code == CLD_EXITED ? info.si_status : -info.si_status;
+    if (waitid(P_PID, child, &info, WEXITED | WNOWAIT | WNOHANG) == 0 && info.si_pid == 0) return 0;
+    *status = info.si_code == CLD_EXITED ? info.si_status : -info.si_status;
+    return 1;
+}
+
+void weed_child_exit(int code) {
+    DIR *descriptors = opendir("/proc/self/fd");
+    for (struct dirent *entry; descriptors && (entry = readdir(descriptors));) {
+        int descriptor = atoi(entry->d_name), domain = 0;
+        socklen_t length = sizeof domain;
+        // The standard streams are shared with the parent.
+        if (descriptor <= STDERR_FILENO || getsockopt(descriptor, SOL_SOCKET, SO_DOMAIN, &domain, &length) != 0) continue;
+        if (domain == AF_INET || domain == AF_INET6) shutdown(descriptor, SHUT_RDWR);
+    }
+    _exit(code);
 }
 
 void weed_child_attach(const char *name) {

@@ -38,13 +38,13 @@ public final class Listener: Sendable {
         if hosts.isEmpty { hosts = try await Resolver.shared.addresses(of: host).get() }
         let sockets = try ListeningSockets.open(hosts, port: port).map(\.descriptor)
         let accept = tls?.securing(accept, on: loops) ?? accept
+        let bound = Int(PeerName(localOf: sockets[0]).port)
         let accepting = sockets.map {
             Acceptor(
                 descriptor: $0, pacing: Pacing.stop(on: $0), loops: loops,
                 surplusUse: isRPC ? .rpc : .peer, refused: refused, accept: accept)
         }
-        let listener = Listener(
-            port: Int(PeerName(localOf: sockets[0]).port), loops: loops, accepting: accepting)
+        let listener = Listener(port: bound, loops: loops, accepting: accepting)
         let loop = loops.all[0]
         loop.execute { [state = listener.state] in
             for socket in state.here { socket.begin(on: loop) }
@@ -87,7 +87,9 @@ private final class CountdownLatch: Sendable {
 /// Accepts connections from one listening socket, on the listener's loop.
 private final class Acceptor {
     private let loops: Loops
+    /// The listening socket, or the socket on which its ``relay`` passes on the connections.
     private let descriptor: CInt
+    private let relay: ListenerRelay?
     private let pacing: Pacing?
     /// What a connection counts as once clients have used up their share of the descriptors.
     private let surplusUse: DescriptorBudget.Use
@@ -108,7 +110,9 @@ private final class Acceptor {
         refused: @escaping @Sendable (SocketError) -> Void,
         accept: @escaping @Sendable (Connection) -> Void
     ) {
-        self.descriptor = descriptor
+        let adopted = ListenerRelay.adopt(descriptor)
+        self.descriptor = adopted?.descriptor ?? descriptor
+        relay = adopted?.relay
         self.pacing = pacing
         self.surplusUse = surplusUse
         self.loops = loops
@@ -126,6 +130,7 @@ private final class Acceptor {
     func end() {
         guard !isOver else { return }
         isOver = true
+        if relay != nil { shutdown(descriptor, CInt(SHUT_WR)) }
         while take(Acceptor.atOnce) {}
         loop?.unwatch(descriptor)
         loop = nil
@@ -136,11 +141,8 @@ private final class Acceptor {
     /// Accepts up to `count` connections; false when no more are waiting.
     private func take(_ count: Int) -> Bool {
         for _ in 0..<count {
-            var bytes = [UInt8](repeating: 0, count: 16)
-            var port: UInt16 = 0
-            let socket = unsafe weed_accept(descriptor, &bytes, &port)
+            let (socket, error, peer) = next()
             if socket >= 0 {
-                let peer = PeerName(bytes, port: port)
                 let held = ConnectionHolders.held(by: peer.address)
                 let isClient = DescriptorBudget.allows(socket, for: .client, held: held)
                 guard isClient || DescriptorBudget.allows(socket, for: surplusUse, held: held)
@@ -153,13 +155,23 @@ private final class Acceptor {
                 handOut(socket, peer, as: isClient ? .client : surplusUse, held: held)
                 continue
             }
-            switch errno {
+            switch error {
             case EINTR, ECONNABORTED, EPROTO, EPERM: continue
             case EAGAIN: return false
-            default: return refuse(SocketError(code: errno))
+            default: return refuse(SocketError(code: error))
             }
         }
         return true
+    }
+
+    private func next() -> (socket: CInt, error: CInt, PeerName) {
+        // A relay that was told to end only empties the backlog, so that wait is short.
+        if let relay { return relay.accept(from: descriptor, waits: isOver) }
+        var bytes = [UInt8](repeating: 0, count: 16)
+        var port: UInt16 = 0
+        let socket = unsafe weed_accept(descriptor, &bytes, &port)
+        let error = errno
+        return (socket, error, PeerName(bytes, port: port))
     }
 
     private func handOut(_ socket: CInt, _ peer: PeerName, as use: DescriptorBudget.Use, held: Int)
@@ -181,6 +193,8 @@ private final class Acceptor {
     /// connection stayed pending, epoll would keep reporting it, and the loop would spin.
     private func refuse(_ error: SocketError) -> Bool {
         tell(error)
+        // A relay has taken the connection from the backlog, and it is closed by now.
+        guard relay == nil else { return error.code == EMFILE }
         guard reserve >= 0 else {
             pause()
             return false

@@ -1,4 +1,5 @@
 import Glibc
+import Locks
 
 /// What is mounted on this machine, and what its configuration says should be.
 package struct MountTable: Sendable {
@@ -32,12 +33,19 @@ package struct MountTable: Sendable {
         fileprivate let bound: [String]?
     }
 
+    /// The declarations, which are read only once somebody needs them.
+    private final class Declarations: Sendable {
+        let known: Mutex<[Declaration]?>
+
+        init(_ known: [Declaration]?) { self.known = Mutex(known) }
+    }
+
     private static let unitDirectory = "/etc/systemd/system"
     /// The most symbolic links or bind mounts that one path is followed through.
     private static let hopLimit = 40
 
     private let mounts: [Mount]
-    private let declarations: [Declaration]
+    private let declared: Declarations
 
     /// Takes the texts of `/proc/self/mountinfo`, `/etc/fstab`, and systemd's mount units by path.
     ///
@@ -47,6 +55,18 @@ package struct MountTable: Sendable {
         resolve: (String) -> String = { $0 }
     ) {
         mounts = Self.lines(mountInfo).compactMap(Self.mount)
+        declared = Declarations(Self.declarations(fstab, units, among: mounts, resolve: resolve))
+    }
+
+    private init(ofSystem mountInfo: String) {
+        mounts = Self.lines(mountInfo).compactMap(Self.mount)
+        declared = Declarations(nil)
+    }
+
+    private static func declarations(
+        _ fstab: String, _ units: [String: String], among mounts: [Mount],
+        resolve: (String) -> String
+    ) -> [Declaration] {
         let points = Set(mounts.map(\.point))
         func parts(_ path: String) -> [String] {
             // Resolving a mount point that is in use could hang on a dead network file system.
@@ -68,16 +88,23 @@ package struct MountTable: Sendable {
                 Declaration(point: parts(String($0.dropFirst(6))), file: file, bound: nil)
             }
         }
-        declarations = (listed + enabled).filter { $0.bound != $0.point }
+        return (listed + enabled).filter { $0.bound != $0.point }
     }
 
     /// The table as this process sees it, or `nil` without `/proc`.
+    ///
+    /// This touches no disk. Only ``missingMount(for:)`` reads `/etc/fstab` and the units.
     package static var current: MountTable? {
-        StreamedFile.text("/proc/self/mountinfo").map {
-            MountTable(
-                mountInfo: $0, fstab: StreamedFile.text("/etc/fstab") ?? "", units: enabledUnits,
-                resolve: { resolved($0) })
-        }
+        StreamedFile.text("/proc/self/mountinfo").map { MountTable(ofSystem: $0) }
+    }
+
+    private var declarations: [Declaration] {
+        if let known = declared.known.withLock({ $0 }) { return known }
+        let read = Self.declarations(
+            StreamedFile.text("/etc/fstab") ?? "", Self.enabledUnits, among: mounts,
+            resolve: { Self.resolved($0) })
+        declared.known.withLock { $0 = read }
+        return read
     }
 
     private static var enabledUnits: [String: String] {
@@ -111,6 +138,7 @@ package struct MountTable: Sendable {
 
     /// Returns the declared mount that should have a resolved path, but is not mounted.
     package func missingMount(for path: String) -> Declaration? {
+        let declarations = declarations
         var parts = PathText.components(path)
         for _ in 0..<Self.hopLimit {
             let above = declarations.filter { parts.starts(with: $0.point) }

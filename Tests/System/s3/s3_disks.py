@@ -4,6 +4,8 @@
     refusals     wrong setups are refused with their fix, and a lone server that is asked for two copies names the flag
     processes    the children restart, report their metrics through the parent, and end with it
     swaps        each of three disks fails or is missing, and is replaced live or during a restart
+    hung_swap    a disk that still hangs is replaced, and its stuck process holds up neither the new disk nor a restart
+    hung_kills   the server starts beside a hung disk after a kill of any of its processes, and takes up that disk or a new one
     crowded      full disks take uploads again without a command, after a new disk and after deletes
     mirror       the last of two disks answers reads, takes writes after one command, and fills the next disk
     odd_disks    one of two disks turns read-only, and is replaced by one of another cluster and by one at another path
@@ -12,6 +14,8 @@
     late_master  `weed volume` creates no directory that a master which starts with it remembers
     late_disks   without -eachDisk, a server waits for its only disk, serves without one of two, and takes each up
     left_behind  the original of a store that was copied to a new disk is not served while that disk is away
+    moved        the same holds with -eachDisk, where the copy itself may be moved again
+    bare_backup  a backup whose disk is away writes no metrics under the mount point
     detached     no new volume goes under the mount point of a disk that is unmounted while the server runs
     late_state   a server with peers serves its other disk while that of its master's state is away
     odd_mounts   a container's bare mount point is told from a new disk, and so is a new disk after a subvolume
@@ -39,7 +43,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from search_path import ROOT
 from cells import Fault, check, run
-from harness import LOOPBACK, claim_port
+from harness import LOOPBACK, claim_port, say
 from ledger import follow, follow_in_shell, printed_commands
 from local_cluster import Node, run_scenarios
 from loop_disk import Disk, enter_private_mounts
@@ -149,6 +153,21 @@ def is_running(pid):
     return False
 
 
+def is_stuck(pid):
+    """Returns whether a thread of the process waits for a frozen file system."""
+    with contextlib.suppress(OSError):
+        return any(re.search("rwsem|sb_start", path.read_text()) for path in Path(f"/proc/{pid}/task").glob("*/wchan"))
+    return False
+
+
+@contextlib.contextmanager
+def promptly(what, seconds):
+    began = time.monotonic()
+    yield
+    check((took := time.monotonic() - began) < seconds, f"{what} took {took:.0f} s")
+    say(f"  {what} took {took:.1f} s")
+
+
 def refusals(lab, _):
     for flags, fix in (("-dir=a,b", "set -master.dir"), ("-master.dir=m", "set -dir="), ("-dir=a,b -master.dir=b/m", "system disk"),
                        ("-dir=a,a/b -master.dir=m", "inside it"), ("-dir=a,b -master.dir=m -master.defaultReplication=002", "add a disk"),
@@ -224,6 +243,82 @@ def swaps(lab, random):
     objects.verify(), objects.fill("c/", 10), node.s3.put("more")
     check(not list(third.path.iterdir()), "the server has written into the mount point")
     third.mount_empty(has_directory=False), lab.heals(), objects.verify()
+
+
+def get_stuck(lab, node, disk, objects):
+    """Uploads until the server of a frozen disk is stuck in it, and returns its pid."""
+    pid = children(node)[str(disk.directory)]
+    with objects.traffic():
+        lab.wait("a stuck thread", lambda: is_stuck(pid))
+    return pid
+
+
+def await_end(lab, pids):
+    lab.wait("the stuck processes to end", lambda: not any(is_stuck(pid) or is_running(pid) for pid in pids))
+
+
+@needs_disks("mkfs.ext4")
+def hung_swap(lab, random):
+    _, disk, _ = disks = lab.disks(3, "ext4")
+    node = lab.boot(lab.machine([disk.directory for disk in disks]))
+    objects = Objects(lab, node.s3, random)
+    objects.fill("a/", 20), lab.heals()
+    with disk.frozen():
+        stuck = children(node)[str(disk.directory)]
+        with objects.traffic():
+            lab.wait("a stuck thread", lambda: is_stuck(stuck))
+            disk.unmount(), disk.mount_empty(has_directory=False)
+            with promptly("the repair onto the new disk", PROMPT_SECONDS):
+                lab.wait("the new disk", lambda: any(disk.directory.glob("*.dat"))), lab.heals()
+        objects.verify()
+        with promptly("the restart", 20):
+            check(node.terminate() == 0, "the stop has failed")
+            lab.boot(node)
+        lab.heals(), objects.fill("a/", 20)
+        check(is_stuck(stuck), "the old process is not stuck any more")
+        servers = children(node)
+    await_end(lab, [stuck]), lab.heals(), objects.verify(), lab.run("volume verify -all")
+    check(children(node) == servers, "the end of the old process has disturbed the new ones")
+
+
+@needs_disks("mkfs.ext4")
+def hung_kills(lab, random):
+    _, disk, _ = disks = lab.disks(3, "ext4")
+    node = lab.boot(lab.machine([disk.directory for disk in disks]))
+    objects = Objects(lab, node.s3, random)
+    objects.fill("a/", 10), lab.heals()
+
+    def goes_on(prefix):
+        with promptly(f"service after the {prefix}", PROMPT_SECONDS):
+            if not node.is_running():
+                lab.boot(node)
+            lab.says("the disk does not respond", code=1), lab.says("Volume servers:  3 of 3 up", code=1)
+            lab.wait("a put", lambda: objects.change(prefix, b"new").status == 200)
+        objects.fill(f"{prefix}/", 5), objects.verify()
+        stuck.append(children(node)[str(disk.directory)])
+
+    with disk.frozen():
+        stuck = [get_stuck(lab, node, disk, objects)]
+        os.kill(stuck[0], signal.SIGKILL)
+        lab.wait("a new child", lambda: children(node).get(str(disk.directory), stuck[0]) != stuck[0]), goes_on("kill of the child")
+        # A service manager kills all processes at once, so none can clean up after another.
+        node.pause()
+        for pid in children(node).values():
+            os.kill(pid, signal.SIGKILL)
+        node.kill(), goes_on("kill of all")
+        check(all(map(is_stuck, stuck)), "a process is not stuck")
+    await_end(lab, stuck), lab.heals(), objects.verify()
+
+    with disk.frozen():
+        stuck = [get_stuck(lab, node, disk, objects)]
+        with promptly("the stop", 20):
+            check(node.terminate() == 1, "the stop hides that a disk has not closed its volumes")
+        goes_on("stop")
+        node.kill(), goes_on("kill of the parent")
+        disk.unmount(), disk.mount_empty(has_directory=False)
+        lab.wait("the new disk", lambda: any(disk.directory.glob("*.dat"))), lab.heals()
+    await_end(lab, stuck), lab.heals(), objects.verify()
+    lab.wait("the last stuck child to be reaped", lambda: not Path(f"/proc/{stuck[-1]}").exists())
 
 
 @needs_disks()
@@ -440,6 +535,37 @@ def left_behind(lab, _):
 
 
 @needs_disks()
+def moved(lab, random):
+    disk = Movable(lab, "disk")
+    node = lab.machine([disk.path, *lab.directories(2)])
+    disk.unmount(), lab.boot(node)
+    objects = Objects(lab, node.s3, random)
+    objects.fill("a/", 10), lab.healthy(), node.terminate()
+    run(["cp", "-a", f"{disk.path}/.", str(disk.shelf)]), disk.mount()
+    lab.boot(node), lab.healthy(), objects.fill("a/", 10)
+    run(["umount", "--lazy", str(disk.path)]), lab.says(f"no disk is mounted at {disk.path}", code=1), node.terminate()
+    lab.boot(node), lab.says(f"no disk is mounted at {disk.path}", code=1), objects.verify()
+    disk.mount(), lab.healthy(), node.terminate()
+
+    disk.unmount(), shutil.rmtree(disk.path), run(["cp", "-a", str(disk.shelf), str(disk.path)])
+    lab.boot(node), lab.healthy(), objects.verify()
+
+
+@needs_disks()
+def bare_backup(lab, _):
+    disk = Movable(lab, "disk")
+    (state := lab.base / "service").mkdir()
+
+    def back_up(metrics, *flags, **expected):
+        lab.tool("env", f"STATE_DIRECTORY={state}", lab.weed, "backup", lab.master_flag, f"-dir={disk.path}/backup", f"-metricsFile={metrics}", *flags, **expected)
+    lab.start(1), lab.ask("/dir/assign"), back_up(inside := disk.path / "backup.prom")
+    check(inside.exists(), "the backup has no metrics")
+    disk.unmount(), back_up(inside, "-patience=1", code=78, says="waiting up to 1 s"), disk.check_untouched()
+    back_up(outside := lab.base / "backup.prom", code=78, says="no disk is mounted")
+    check(outside.exists(), "the metrics do not report the refusal")
+
+
+@needs_disks()
 def detached(lab, _):
     disk = Movable(lab, "disk")
     node = lab.machine([disk.path])
@@ -560,5 +686,5 @@ def life(lab, random):
 
 if __name__ == "__main__":
     CAN_MOUNT = enter_private_mounts()
-    run_scenarios("s3-disks", __doc__, [refusals, processes, swaps, crowded, mirror, odd_disks, conversion, growth, late_master,
-                                        late_disks, left_behind, detached, late_state, odd_mounts, stored, life], Machines)
+    run_scenarios("s3-disks", __doc__, [refusals, processes, swaps, hung_swap, hung_kills, crowded, mirror, odd_disks, conversion, growth, late_master,
+                                        late_disks, left_behind, moved, bare_backup, detached, late_state, odd_mounts, stored, life], Machines)

@@ -127,8 +127,12 @@ struct BackupCommand: Previewable {
         }
         let options = try options()
         let directory = BackupDirectory(directory, console: .terminal)
-        let writeMetrics = { @Sendable [metricsFile] (hasSucceeded: Bool) throws in
+        let writeMetrics = {
+            @Sendable [metricsFile, path = self.directory] (hasSucceeded: Bool) throws in
             guard !metricsFile.isEmpty else { return }
+            // Under a bare mount point, the file would be hidden once the disk is back.
+            let record = SiteRecords(in: [])[path]
+            if DirectorySite(path, .backup).lacksDisk(of: metricsFile, after: record) { return }
             let metrics = BackupMetrics(directory, options.scope, hasSucceeded: hasSucceeded)
             try OutputPath.write(metrics.text, to: metricsFile, flag: "metricsFile")
         }
@@ -195,16 +199,15 @@ struct BackupCommand: Previewable {
 
     /// Throws unless the directory is on its disk, for which a run at boot may have to wait.
     private func awaitDisk(seconds: Int) throws(CommandFailure) {
+        let obstacle = { @Sendable [directory] in SiteRecords.absence(of: directory, .backup) }
+        guard let first = obstacle() else { return }
         let limit = min(.seconds(seconds), DiskWait.limit)
-        let deadline = ContinuousClock.now + limit
-        var isFirst = true
-        while let absence = SiteRecords.absence(of: directory, .backup) {
-            guard ContinuousClock.now < deadline else { throw .state(absence) }
-            if exchange(&isFirst, with: false) {
-                Terminal.error("weed: waiting up to \(limit.components.seconds) s for \(absence)")
+        let absence = try Work.run { () async throws(CommandFailure) -> String? in
+            try await DiskWait.poll(after: first, for: limit, { obstacle() }) { _, line in
+                Terminal.error("weed: \(line)")
             }
-            sleep(1)
         }
+        if let absence { throw .state(absence) }
     }
 
     /// Prints the result of a finished run, and throws unless its generation is complete.

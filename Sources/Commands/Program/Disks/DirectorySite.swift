@@ -54,7 +54,7 @@ struct DirectorySite: Sendable {
     /// `volumes` lists what a data directory held, if other directories or the masters remember it.
     /// The result depends only on this value and the arguments.
     func absence(after record: Record?, volumes: [VolumeID]? = nil) -> String? {
-        if hasConsent || content == .used(id: record?.id ?? "") { return nil }
+        if hasConsent { return nil }
         let remedy = "mount it, or create \(path)/\(Self.consentName) to do without that disk"
         if let record, let point = lostMountPoint(of: record) {
             return "no disk is mounted at \(point): \(remedy)"
@@ -75,6 +75,16 @@ struct DirectorySite: Sendable {
         guard volumes != nil || (record != nil && record?.mountPoint == nil) else { return nil }
         return "the directory is missing, although this server has used it: mount its disk, or "
             + "create it empty"
+    }
+
+    /// Returns whether `file` would lie under the mount point of this directory's absent disk.
+    func lacksDisk(of file: String, after record: Record?) -> Bool {
+        guard absence(after: record) != nil else { return false }
+        let point =
+            record.flatMap(lostMountPoint).map { PathText.components($0) }
+            ?? table?.missingMount(for: resolved)?.point
+        return point.map { PathText.components(MountTable.resolved(file)).starts(with: $0) }
+            ?? false
     }
 
     /// Returns the recorded mount point if the path now leads to what lies under it.
@@ -128,10 +138,23 @@ extension DirectorySite {
     ///
     /// The file system of `other` counts as the system's too.
     init(_ path: String, _ kind: Kind, apartFrom other: String? = nil) {
+        self.init(path, kind, in: Self.table(for: [path]), apartFrom: other)
+    }
+
+    /// Examines several paths, and reads the mount table only once.
+    static func examine(_ places: [(path: String, kind: Kind)]) -> [DirectorySite] {
+        let table = table(for: places.map(\.path))
+        return places.map { DirectorySite($0.path, $0.kind, in: table, apartFrom: nil) }
+    }
+
+    private static func table(for paths: [String]) -> MountTable? {
         // A disk may be mounted at any moment, also by the look at its directory. If the table
         // were read last, it could vouch for what was seen in the bare mount point.
-        _ = PosixDisk().exists(path + "/.")
-        let table = MountTable.current
+        for path in paths { _ = PosixDisk().exists(path + "/.") }
+        return MountTable.current
+    }
+
+    private init(_ path: String, _ kind: Kind, in table: MountTable?, apartFrom other: String?) {
         self.init(
             path: path, kind: kind, resolved: MountTable.resolved(path),
             content: Self.content(of: path, kind),

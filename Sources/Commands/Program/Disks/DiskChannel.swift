@@ -39,6 +39,7 @@ struct DiskChannel {
     static let restartCode: CInt = 75
     /// The longest message; the metrics of a server with many collections come closest.
     private static let lineLimit = 64 << 20
+    private static let silenceMilliseconds: CInt = 500
 
     let descriptor: CInt
     private var buffer: [UInt8] = []
@@ -60,7 +61,11 @@ struct DiskChannel {
     }
 
     /// Blocks until the next message, and returns `nil` once the other process has gone.
-    mutating func receive<Message: Decodable>(_ type: Message.Type) -> Message? {
+    ///
+    /// A process that is stuck in a disk never closes its end, so `hasGone` is asked during silence.
+    mutating func receive<Message: Decodable>(_ type: Message.Type, hasGone: () -> Bool = { false })
+        -> Message?
+    {
         var searched = 0
         var piece = [UInt8](repeating: 0, count: 16 << 10)
         while buffer.count <= Self.lineLimit {
@@ -69,6 +74,10 @@ struct DiskChannel {
                 return try? JSONDecoder().decode(type, from: Data(buffer[..<end]))
             }
             searched = buffer.count
+            var watched = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
+            while unsafe poll(&watched, 1, Self.silenceMilliseconds) <= 0 {
+                if hasGone() { return nil }
+            }
             let count = unsafe read(descriptor, &piece, piece.count)
             guard count > 0 || (count < 0 && errno == EINTR) else { return nil }
             buffer += piece.prefix(max(0, count))

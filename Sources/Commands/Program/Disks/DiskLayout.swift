@@ -1,8 +1,10 @@
+import CRuntime
 import ClusterClient
 import CommandSupport
 import Flags
 import Locks
 import Model
+import Needles
 import Platform
 import Raft
 import RaftLog
@@ -125,13 +127,25 @@ struct DiskLayout: Sendable {
         let answers = paths.map { path in
             let answer = Semaphore()
             SystemThread.detach(name: "probe") {
-                _ = try? PosixDisk().list(path)
+                // If this thread gets stuck, the next start must still get the ports and the lock.
+                _ = weed_leave_descriptors()
+                Self.probe(path)
                 answer.signal()
             }
             return answer
         }
         let deadline = ContinuousClock.now + Self.probeTime
         return zip(paths, answers).filter { $1.wait(deadline - .now) }.map(\.0)
+    }
+
+    /// Reads all that the parent will read in a data directory, of which only a part may be cached.
+    private static func probe(_ path: String) {
+        _ = try? PosixDisk().list(path)
+        _ = PosixDisk().isReadOnly(at: path)
+        _ = VolumeStore.directoryID(at: path)
+        _ = VolumeStore.lastVolumes(.init(directories: [.init(path: path, maxVolumes: 0)]))
+        _ = try? ClusterFile.read("\(path)/\(ClusterFile.name)")
+        _ = SiteRecords(in: [path])
     }
 
     /// Returns the settings of one disk server, with its share of the machine's limits.

@@ -9,6 +9,29 @@ import Platform
 ///
 /// Each disk has a file of its own, because only its own server may touch a disk that can hang.
 struct DiskRecord: Sendable {
+    /// The content of the record's file.
+    private struct Stored: Codable, Equatable {
+        private enum Key: CodingKey { case hasCopy }
+
+        var place: DirectorySite.Record
+        /// Whether the directory is given a copy of the record, which release 0.7 did not do.
+        var hasCopy = true
+
+        init(_ place: DirectorySite.Record) { self.place = place }
+
+        init(from decoder: any Decoder) throws {
+            place = try DirectorySite.Record(from: decoder)
+            let container = try decoder.container(keyedBy: Key.self)
+            hasCopy = try container.decodeIfPresent(Bool.self, forKey: .hasCopy) ?? false
+        }
+
+        func encode(to encoder: any Encoder) throws {
+            try place.encode(to: encoder)
+            var container = encoder.container(keyedBy: Key.self)
+            try container.encode(hasCopy, forKey: .hasCopy)
+        }
+    }
+
     private static let fileName = "disk.json"
     private static let fileLimit = 64 << 10
 
@@ -43,11 +66,11 @@ struct DiskRecord: Sendable {
         }
         do throws(DiskError) {
             for record in records { try disk.makeDirectories(record.stateDirectory) }
-            for record in examined where record.content == nil {
+            for record in examined where Self.read(in: record.stateDirectory) == nil {
                 // If one process has served all directories so far, the others remember each one.
                 // They forget it once each has a server of its own.
                 if let known = earlier[record.path], known.mountPoint != nil {
-                    try record.save(known)
+                    try Self.save(Stored(known), in: record.stateDirectory)
                     continue
                 }
                 let site = record.site
@@ -59,7 +82,7 @@ struct DiskRecord: Sendable {
                         || ($0.boundDirectory == nil && site.record.boundDirectory != nil)
                 }
                 if site.content == .missing, lacksDisk || remembered[record.path] != nil {
-                    try record.save(DirectorySite.Record(path: record.path))
+                    try Self.save(Stored(.init(path: record.path)), in: record.stateDirectory)
                 }
             }
             let root = "\(layout.masterDirectory)/disks"
@@ -72,20 +95,21 @@ struct DiskRecord: Sendable {
         }
     }
 
-    /// The stored record, or `nil` if it is missing or unreadable.
-    private var content: DirectorySite.Record? {
-        let bytes = try? PosixDisk().readFile(
-            "\(stateDirectory)/\(Self.fileName)", limit: Self.fileLimit)
-        return bytes.flatMap {
-            try? JSONDecoder().decode(DirectorySite.Record.self, from: Data($0))
-        }
+    /// Returns the record in a directory, or `nil` if it is missing or unreadable.
+    private static func read(in directory: String) -> Stored? {
+        let bytes = try? PosixDisk().readFile("\(directory)/\(fileName)", limit: fileLimit)
+        return bytes.flatMap { try? JSONDecoder().decode(Stored.self, from: Data($0)) }
     }
 
-    private func save(_ content: DirectorySite.Record) throws(DiskError) {
-        guard let data = try? JSONEncoder().encode(content) else { return }
-        try PosixDisk().replaceFile(
-            "\(stateDirectory)/\(Self.fileName)", in: stateDirectory, with: Array(data))
+    private static func save(_ content: Stored, in directory: String) throws(DiskError) {
+        guard read(in: directory) != content, let data = try? JSONEncoder().encode(content) else {
+            return
+        }
+        try PosixDisk().replaceFile("\(directory)/\(fileName)", in: directory, with: Array(data))
     }
+
+    /// Where the directory's own disk was last mounted; reading this does not touch that disk.
+    var mountPoint: String? { Self.read(in: stateDirectory)?.place.mountPoint }
 
     /// The id of the directory that is at the path now.
     var presentID: String? { VolumeStore.directoryID(at: path) }
@@ -99,16 +123,28 @@ struct DiskRecord: Sendable {
             device: device, holdsMaster: device == BlockDevice.name(under: masterDirectory))
     }
 
+    /// Why the directory must not be used, or `nil`.
+    private var absence: String? {
+        let site = site
+        guard let known = Self.read(in: stateDirectory) else { return site.absence(after: nil) }
+        // A directory that was moved has its id and the newest record. The original that a move
+        // has left under a mount point has the id too, but an older record.
+        let isNewest = !known.hasCopy || Self.read(in: path) == known
+        if isNewest, site.content == .used(id: known.place.id) { return nil }
+        return site.absence(after: known.place)
+    }
+
     /// Makes the directory ready for its server, or returns why it cannot be used.
     ///
     /// This call blocks for as long as the disk does.
     func claim() -> String? {
-        let known = content
-        if let absence = site.absence(after: known) { return absence }
+        if let absence { return absence }
         do {
             _ = try VolumeStore.claim(directory: path)
             let claimed = site
-            if claimed.record != known { try save(claimed.record) }
+            try Self.save(Stored(claimed.record), in: stateDirectory)
+            // A full or read-only disk serves without the copy, but then needs consent to be moved.
+            try? Self.save(Stored(claimed.record), in: path)
             claimed.spendConsent()
             try DiskMark.set(in: path)
             return nil

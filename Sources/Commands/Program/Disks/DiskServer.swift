@@ -8,6 +8,7 @@ import Log
 import Model
 import Needles
 import Platform
+import Sockets
 import Volume
 
 /// The child process in which `weed server -eachDisk` runs the volume server of one directory.
@@ -34,6 +35,9 @@ struct DiskServer: Sendable {
         // Only the parent speaks to systemd.
         _ = unsafe unsetenv("NOTIFY_SOCKET")
         Terminal.name(source: path)
+        // The next server of this directory needs the same ports, even if this one is stuck.
+        ListenerRelay.install(
+            start: { weed_relay_start($0) }, receive: { unsafe weed_relay_receive($0, $1, &$2) })
     }
 
     /// Runs until the parent or a signal stops it.
@@ -58,6 +62,7 @@ struct DiskServer: Sendable {
             try ServerProcess(process, command.process) { [process, settings, channel] context in
                 let watch = DiskWatch(
                     record: record, foreign: assignment.foreign, logger: context.logger)
+                watch.followMounts()
                 let obstacle = assignment.obstacle ?? watch.claim()
                 var settings = settings
                 settings.role = Role(
@@ -71,7 +76,7 @@ struct DiskServer: Sendable {
                     masterDirectory: record.stateDirectory)
                 if obstacle == nil { watch.follow(volume.service.store) }
                 if assignment.obstacle != nil { watch.rest() }
-                SystemThread.detach(name: "parent") { obey(channel, volume, context) }
+                SystemThread.detach(name: "parent") { obey(channel, volume, watch, context) }
                 return running(volume, obstacle: obstacle)
             }.runUntilStopped()
         } catch {
@@ -91,12 +96,16 @@ struct DiskServer: Sendable {
     }
 
     private static func obey(
-        _ channel: DiskChannel, _ volume: VolumePart, _ context: ServerProcess.Context
+        _ channel: DiskChannel, _ volume: VolumePart, _ watch: DiskWatch,
+        _ context: ServerProcess.Context
     ) {
         var channel = channel
         while let order = channel.receive(DiskChannel.Order.self) {
             switch order {
-            case .stop: context.stop()
+            case .stop:
+                context.stop()
+                // The requests that wait for a stalled disk would only use up their time to finish.
+                watch.exitOnStall { send(.failed($0)) }
             case .sendMetrics: Task { send(.metrics(await context.metrics.text())) }
             case .leave:
                 Task {
@@ -106,7 +115,7 @@ struct DiskServer: Sendable {
             }
         }
         // The parent may have died before the kernel was asked to end this process with it.
-        _exit(1)
+        weed_child_exit(1)
     }
 
     private static func send(_ report: DiskChannel.Report) {

@@ -125,20 +125,27 @@ final class DiskSupervisor: Sendable {
             if state.isStopping { kill(child.pid, SIGKILL) }
         }
         var channel = DiskChannel(child.channel)
-        while let report = channel.receive(DiskChannel.Report.self) {
+        let process = ChildProcess(pid: child.pid)
+        let hasGone = { process.isEnding }
+        while let report = channel.receive(DiskChannel.Report.self, hasGone: hasGone) {
             child.apply(report)
             shared.withLock { [child] state in
                 state.child = child
                 state.hasServed = state.hasServed || child.port != nil
             }
         }
-        let status = weed_child_exit_status(child.pid)
+        let (status, isStuck) = process.awaitEnd()
         // Nobody may use the pid or the descriptor once the system can give them to another.
         shared.withLock { [child] state in
             state.child?.port = nil
             state.child?.pid = .max
             close(child.channel)
-            _ = waitpid(child.pid, nil, 0)
+        }
+        process.reap()
+        if isStuck {
+            logger.warning(
+                "process \(child.pid) is stuck in the disk of \(path); it serves nothing, and ends "
+                    + "when that disk responds")
         }
         return (child, status)
     }

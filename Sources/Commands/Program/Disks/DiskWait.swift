@@ -30,26 +30,42 @@ struct DiskWait: Sendable {
         guard let first = try await obstacle() else { return }
         let notice = Notice(access: process.access.control)
         let server = await serve(notice, on: masterPort)
-        var outcome = Result<String?, CommandFailure>.success(first)
-        let deadline = ContinuousClock.now + Self.limit
-        let seconds = Self.limit.components.seconds
-        while case .success(let reason?) = outcome, ContinuousClock.now < deadline {
-            if notice.reason.withLock({ exchange(&$0, with: reason) }) != reason {
-                context.logger.warning("waiting up to \(seconds) s for \(reason)")
-                ServiceManager.status("waiting for \(reason)")
-            }
-            try? await Task.sleep(for: Self.pause)
-            do throws(CommandFailure) {
-                outcome = .success(try await obstacle())
-            } catch {
-                outcome = .failure(error)
-            }
+        let outcome: Result<String?, CommandFailure>
+        do throws(CommandFailure) {
+            outcome = .success(
+                try await Self.poll(after: first, for: Self.limit, obstacle) { reason, line in
+                    notice.reason.withLock { $0 = reason }
+                    context.logger.warning("\(line)")
+                    ServiceManager.status("waiting for \(reason)")
+                })
+        } catch {
+            outcome = .failure(error)
         }
         await server?.shutdown(grace: .zero)
         ServiceManager.status("")
         if let reason = try outcome.get() {
-            throw CommandFailure("waited \(seconds) s for \(reason)")
+            throw CommandFailure("waited \(Self.limit.components.seconds) s for \(reason)")
         }
+    }
+
+    /// Looks for an obstacle each second, and returns the one that is left after `limit`, if any.
+    ///
+    /// `announce` gets each new obstacle, and a line about it for the log.
+    static func poll(
+        after first: String, for limit: Duration,
+        _ obstacle: () async throws(CommandFailure) -> String?, announce: (String, String) -> Void
+    ) async throws(CommandFailure) -> String? {
+        let deadline = ContinuousClock.now + limit
+        var latest: String? = first
+        var announced: String?
+        while let reason = latest, ContinuousClock.now < deadline {
+            if exchange(&announced, with: reason) != reason {
+                announce(reason, "waiting up to \(limit.components.seconds) s for \(reason)")
+            }
+            try? await Task.sleep(for: pause)
+            latest = try await obstacle()
+        }
+        return latest
     }
 
     /// Restarts the process's services once one of the `unused` directories can be taken up.

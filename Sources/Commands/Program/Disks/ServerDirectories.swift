@@ -47,13 +47,10 @@ struct ServerDirectories: Sendable {
         let places = places
         let records = SiteRecords(in: places.map(\.path))
         var found: [String: String] = [:]
-        for (path, kind) in places {
-            let site = DirectorySite(path, kind)
-            var record = records[path]
-            // A copy that was left behind has the id too, but not the newest record of itself.
-            record?.id = ""
-            if records.isCurrent(path) { record = site.record }
-            found[path] = site.absence(after: record, volumes: volumes[path])
+        for site in DirectorySite.examine(places) {
+            // A directory that was moved has the newest record of itself, and belongs where it is.
+            let record = records.isCurrent(site.path) ? site.record : records[site.path]
+            found[site.path] = site.absence(after: record, volumes: volumes[site.path])
         }
         // Creating a directory would also create the missing one that it is in.
         for case let inner? in [master, indexes] where found[inner] == nil {
@@ -75,9 +72,7 @@ struct ServerDirectories: Sendable {
     /// Records where the directories are, except those in `unused`.
     func record(except unused: [String] = [], logger: Logger) {
         let places = places
-        let sites = places.filter { !unused.contains($0.path) }.map {
-            DirectorySite($0.path, $0.kind)
-        }
+        let sites = DirectorySite.examine(places.filter { !unused.contains($0.path) })
         let records = SiteRecords(in: places.map(\.path))
         if let failure = records.save(sites, in: sites.map(\.path)).first {
             logger.warning("cannot record where the directories are mounted: \(failure)")

@@ -66,8 +66,10 @@ struct ServerCommand: Runnable, ServerRunnable {
         try ServerProcess(configuration.process, process) { context in
             var configuration = configuration
             try await configuration.awaitDisks(context)
-            ReadOnlyHint.warn(
-                about: configuration.volume.allDirectories + [configuration.master.directory])
+            let data =
+                configuration.disks == nil
+                ? configuration.volume.allDirectories : configuration.readableDirectories
+            ReadOnlyHint.warn(about: data + [configuration.master.directory])
             guard let disks = configuration.disks else {
                 return try await ComposedServer.start(configuration, context)
             }
