@@ -196,7 +196,7 @@ def full() -> list[Step]:
             "s3-drills": "Tests/System/s3/s3_drills.py --only dead_disk,replaced_disk,full,frozen,one_closed,all_replicas,readiness,first_puts",
             "s3-disks": "Tests/System/s3/s3_disks.py --only refusals,processes,swaps,hung_swap,mirror,odd_disks,conversion,growth,late_master,"
                         "late_disks,left_behind,moved,bare_backup,detached,late_state,odd_mounts,stored",
-            "s3-waits": "Tests/System/s3/s3_waits.py --only hung_of_three,cut_server,cut_leader,away,first_bucket",
+            "s3-waits": "Tests/System/s3/s3_waits.py --only hung_of_three,hung_reads,cut_server,cut_leader,away,first_bucket",
             "s3-mirror": "Tests/System/s3/s3_mirror.py --only recreated,takeover,snapshot",
             "s3-rules": "Tests/System/s3/s3_rules.py --only replication,quota",
             "s3-safety": "Tests/System/s3/s3_safety.py --only key_file,uploads,downloads,listings,thumbnails,logs",

@@ -4,6 +4,8 @@
     hung_of_three  the disk under a `weed server -s3` hangs, and its own gateway goes on with two of three copies
     hung_of_two    the same with two copies, of which that disk has one
     hung_alone     the only disk hangs: a put is refused, and /readyz fails until the disk responds
+    hung_reads     a disk answers no read, and gets through S3 and by file id go to the other copies
+    slow_syncs     a disk whose syncs take 2 s stays in use
     cut_server     only the gateway's packets to one volume server are lost
     cut_leader     only the gateway's packets to the leader are lost
     away           one of two buckets is away, which neither delays the lists nor fails /readyz
@@ -24,6 +26,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 import search_path  # noqa: F401
 import private_network
 from cells import check, run
+from disk_trouble import compiled
 from harness import LOOPBACK, say
 from local_cluster import Node, run_scenarios
 from loop_disk import Disk, enter_private_mounts
@@ -34,10 +37,11 @@ from skips import skip
 # The limits have room for a busy machine, and lie below the timeouts that they rule out.
 GET_SECONDS, PUT_SECONDS, STUCK_PUT_SECONDS = 8, 18, 40
 GATEWAY_GROUP = 4711
+FIRST_PORT = 1000
 
 
 class Lab(Site):
-    def machine(self, *flags):
+    def machine(self, *flags, preload=None, **variables):
         """Starts a `weed server -s3` whose volume server comes first in the order of addresses, and returns its disk and its client."""
         self.keys()
         disk = Disk(self.base / "disk", "ext4")
@@ -45,11 +49,20 @@ class Lab(Site):
         disk.mount_empty()
         port, s3_port = self.free_port(), self.free_port()
         node = Node([self.weed, "server", f"-ip={LOOPBACK}", f"-dir={disk.directory}", f"-master.dir={self.base / 'state'}", f"-master.port={port}",
-                     "-volume.port=1000", "-volume.max=20", "-volume.minFreeSpace=1MiB", "-master.volumeSizeLimitMB=16",
+                     f"-volume.port={FIRST_PORT}", "-volume.max=20", "-volume.minFreeSpace=1MiB", "-master.volumeSizeLimitMB=16",
                      "-s3", f"-s3.port={s3_port}", f"-s3.config={self.base}/s3.json", *flags], self.base / "machine", port)
+        if preload:
+            library, problem = compiled(preload, str(self.base))
+            check(library, f"cannot build {preload}: {problem}")
+            node.words[:0] = ["env", f"LD_PRELOAD={library}", *(f"{name}={value}" for name, value in variables.items())]
         self.nodes.append(node.start()), self.masters.append(node)
         self.await_ready(s3 := S3(s3_port), 200)
         return disk, s3
+
+    def add_machine(self, name):
+        count = len(self.ask("/cluster/report")["servers"])
+        self.new_server(f"-hostId={name}").start()
+        self.wait("the server", lambda: len(self.ask("/cluster/report")["servers"]) > count)
 
     def await_ready(self, s3, result):
         self.wait(f"/readyz to give {result}", lambda: S3(s3.port, key=None).expect(result, "GET", "readyz"))
@@ -89,11 +102,9 @@ def within(seconds, what):
 def hung(lab, random, replication):
     disk, s3 = lab.machine(f"-master.defaultReplication={replication}")
     copies = int(replication) + 1
-    others = [lab.new_server(f"-hostId={name}") for name in ("second", "third")]
     # The bucket's first volumes cannot avoid the disk, because no other server is there to take its place.
-    for count, server in enumerate(others, 2):
-        server.start()
-        lab.wait("the server", lambda count=count: len(lab.ask("/cluster/report")["servers"]) == count)
+    for count, name in enumerate(("second", "third"), 2):
+        lab.add_machine(name)
         if count == copies:
             s3.put("pics"), s3.put("pics/old", old := random.randbytes(MIB)), s3.put("pics/replaced", b"old")
     lab.wait("three copies of the names", lambda: len(lab.row(lab.volumes("s3names")[0])["replicas"]) == 3 and not lab.active_jobs())
@@ -140,6 +151,50 @@ def hung_alone(lab, _):
         S3(s3.port, key=None).expect("ServiceUnavailable", "GET", "readyz")
     lab.await_ready(s3, 200)
     lab.wait("a put", lambda: s3.put("pics/b", b"b"))
+
+
+def hung_reads(lab, random):
+    trigger = lab.base / "trigger"
+    _, s3 = lab.machine("-master.defaultReplication=002", preload="disk_stall.c", WEED_STALL_TRIGGER=trigger, WEED_STALL_DIRECTORY=lab.base / "disk")
+    lab.add_machine("second"), lab.add_machine("third")
+    s3.put("pics"), s3.put("pics/a", data := random.randbytes(MIB))
+    fid = lab.ask("/dir/assign")["fid"]
+    check(lab.request(FIRST_PORT, f"/{fid}", "PUT", data).status == 201, "the upload by id fails")
+    apart = S3(lab.gateway().port)
+
+    def get(client):
+        with within(GET_SECONDS, "a get that meets the hang"):
+            check(client.get("pics/a") == data, "the object has changed")
+
+    trigger.touch()
+    try:
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(get, [s3, apart]))
+        time.sleep(1)
+        # The stall, at which the disk's queue refuses reads, is still 5 s away.
+        with within(3, "a get by id"):
+            check(lab.request(FIRST_PORT, f"/{fid}").body == data, "the file has changed")
+    finally:
+        trigger.unlink()
+
+
+def slow_syncs(lab, random):
+    trigger = lab.base / "trigger"
+    _, s3 = lab.machine("-master.defaultReplication=002", preload="disk_fault.c", WEED_FAULT_TRIGGER=trigger, WEED_FAULT_DELAY_MS=2000)
+    lab.add_machine("second"), lab.add_machine("third")
+    s3.put("pics"), s3.put("pics/a", data := random.randbytes(MIB)), lab.healthy()
+    epochs = [lab.row(volume)["epoch"] for volume in lab.volumes("s3")]
+    trigger.write_text("slow .dat")
+
+    def use(number):
+        time.sleep(number / 3)
+        for _ in range(2):
+            s3.put(f"pics/{number}", data)
+            check(s3.get(f"pics/{number}") == data, "the object has changed")
+
+    with ThreadPoolExecutor(4) as pool:
+        list(pool.map(use, range(4)))
+    check(epochs == [lab.row(volume)["epoch"] for volume in lab.volumes("s3")], "the slow disk has interrupted a volume")
 
 
 def cut_server(lab, random):
@@ -205,6 +260,6 @@ def first_bucket(lab, _):
 
 if __name__ == "__main__":
     if enter_private_mounts() and private_network.enter():
-        run_scenarios("s3-waits", __doc__, [hung_of_three, hung_of_two, hung_alone, cut_server, cut_leader, away, first_bucket], Lab)
+        run_scenarios("s3-waits", __doc__, [hung_of_three, hung_of_two, hung_alone, hung_reads, slow_syncs, cut_server, cut_leader, away, first_bucket], Lab)
     else:
         skip("s3-waits", "it needs the right to mount, and a network namespace")

@@ -112,13 +112,18 @@ def stall_under_load(lab, files):
             # for longer than the master waits for a heartbeat
             until = time.monotonic() + 15
             lab.wait("time to pass", lambda: lab.use_other_directory() or time.monotonic() > until)
+            lab.wait("a response to every request", lambda: all(request.done() for request in [*reads, *writes.values()]))
         finally:
             lab.trigger.unlink()
     assert "disconnected" not in lab.masters[0].log(10**9)
     assert {read.result()[0] for read in reads} <= {200, 503}
     lab.wait("the recovery", lambda: not lab.is_stalled())
     for fid, write in writes.items():
-        assert ask(lab.port, fid)[0] == (200 if write.result()[0] == 201 else 404), (fid, write.result())
+        (status, text), found = write.result(), ask(lab.port, fid)
+        # Only a write that was inside the disk has an open outcome, and its response says so.
+        if status == 503 and b"may still take effect" in text and found == (200, LARGE):
+            continue
+        assert found[0] == (200 if status == 201 else 404), (fid, status, text)
 
 
 def stop_during_stall(lab, files):

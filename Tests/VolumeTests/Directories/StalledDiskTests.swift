@@ -85,6 +85,20 @@ import ReplicaControl
         }
     }
 
+    /// No queue can refuse these requests, because their threads are inside the disk already.
+    @Test func requestsThatAreStuckInTheDiskGetAResponse() async throws {
+        try await run(timeout: .seconds(2)) { server, _ in
+            async let read = server.send("GET", "/4,01637037d6")
+            async let write = server.post("/4,02637037d6", [2])
+            let large = [UInt8](repeating: 7, count: 9 << 20)
+            for response in try await [read, write] {
+                #expect(response.status == 503 && response.text.contains("does not respond"))
+            }
+            #expect(disk.blockedTransfers.load(ordering: .relaxed) >= 2)
+            #expect(try await server.post("/3,02637037d6", large, type: "image/png").status == 201)
+        }
+    }
+
     @Test func aStallFailsChecksAndMountsThatNeedTheDirectory() async throws {
         try await run(timeout: .seconds(2)) { server, stalled in
             let store = server.service.store

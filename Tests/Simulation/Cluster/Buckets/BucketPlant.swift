@@ -6,6 +6,8 @@ import Model
 enum BucketPlant: CaseIterable, Sendable {
     /// A repeated create passes on absence again.
     case repeatedCreate
+    /// A gateway sends a creation with an unknown outcome to another member.
+    case creationRepeatedByGateway
     /// A repeated change that fails counts as refused.
     case unknownAsRefused
     /// A repeated delete that finds nothing counts as acknowledged.
@@ -154,6 +156,9 @@ final class BucketPlanter {
                 }
                 reply.keys = keys
                 return reply
+            }
+            if error.kind == .unknown, plant == .creationRepeatedByGateway {
+                throw BucketError(.unavailable, "")
             }
             if error.kind == .unknown, plant == .unknownAsDeleted { return reply }
             throw error.kind == .unknown && plant == .unknownAsRefused

@@ -173,6 +173,52 @@ private let content = Array("part".utf8)
         }
     }
 
+    /// The coordinator dies after it has stored the record, which has reached the others or not.
+    @Test(arguments: [false, true], [false, true])
+    func aPutOutlivesItsCoordinatorUnlessItsCreationLeftNoTrace(overwrites: Bool, arrives: Bool) {
+        BucketScript.play(replication: 2) { run in
+            if overwrites { try run.perform { try await $0.put(name) } }
+            _ = run.holdReplication(arrives: arrives)
+            let put = try run.start { try await $0.put(name) }
+            try run.world.run(for: 500 * millisecond)
+            run.world.machines[0].crash()
+            let succeeds = overwrites || arrives
+            try run.expect(put, toEndAs: succeeds ? nil : .unknown)
+            run.world.machines[0].start()
+            try run.world.run(for: 20 * second)
+            let version = try run.world.finish { try await run.client().get(name) }
+            guard succeeds else { return }
+            try run.world.expect(version == (overwrites ? 2 : 1), "the put's version")
+            run.site.checker.checkSwept(BucketRun.buckets[0])
+        }
+    }
+
+    /// The name is absent again, as before the put, but its chunks have been deleted meanwhile.
+    @Test func aCreationIsNotRepeatedAfterItsCoordinatorHasDied() {
+        BucketScript.play(replication: 2, catching: [.creationRepeatedByGateway]) { run in
+            _ = run.holdReplication(arrives: true)
+            let put = try run.start(after: { $0.installs(.object) }, isPlanted: true) {
+                try await $0.put(name)
+            }
+            run.world.machines[0].crash()
+            try run.perform { try await $0.delete(name) }
+            try run.world.run(for: 20 * second)
+            try run.expect(put, toEndAs: .unknown)
+        }
+    }
+
+    @Test func aPutAvoidsACoordinatorThatHasJustLostPower() {
+        BucketScript.play(replication: 2) { run in
+            let bucket = run.client().bucket
+            try run.perform { try await $0.put(Array("first".utf8)) }
+            try run.world.finish { _ = try await BucketLife(bucket).creationTime() }
+            run.world.machines[0].cutPower()
+            try run.world.run(for: 100 * millisecond)
+            // The beginning of an upload is a creation that no read or chunk precedes.
+            _ = try run.beginUpload(of: name)
+        }
+    }
+
     @Test func aRepeatedDeleteThatFindsNothingIsUnknown() {
         BucketScript.play(catching: [.unknownAsDeleted]) { run in
             try run.perform { try await $0.put(name) }
