@@ -18,7 +18,8 @@ In every cell, no response is wrong. Changes, uploads by id and a new bucket suc
 and with -eachDisk at all. The fault costs few volumes, and the cluster becomes healthy by itself once it ends.
 Each cell prints the seconds until all requests succeeded within 2 s again; the targets are 15 for puts and 5 for gets.
 
-The binary is WEED_BINARY. Each cell has network and mount namespaces of its own, which needs root. A failed cell keeps the servers'
+The binary is WEED_BINARY; a debug build needs `--jobs 1`.
+Each cell has network and mount namespaces of its own, which needs root. A failed cell keeps the servers'
 logs, and a list of all requests.
 """
 

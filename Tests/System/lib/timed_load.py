@@ -1,6 +1,6 @@
-"""A light load at a steady rate, which checks every response against a ledger and records when each request worked.
+"""A light load, which checks every response against a ledger and records when each request worked.
 
-Requests begin on time even while earlier ones hang, so the record shows when a new client would have been served.
+Requests go on beginning while earlier ones hang, so the record shows when a new client would have been served.
 """
 
 import contextlib
@@ -24,6 +24,8 @@ MASTER_PORT, S3_PORT = 9333, 8333
 # A request counts as failed after this much silence.
 REQUEST_SECONDS = 15
 TICK_SECONDS = 0.5
+# Each time that this many more requests wait, the pause grows by one tick. Otherwise their retries could overload the host.
+BACKLOG_PER_TICK = 15
 LARGE_BYTES = 3 << 20
 # This covers the requests of three machines that all hang until their timeout.
 THREAD_LIMIT = 400
@@ -185,7 +187,7 @@ class TimedLoad:
 
         def pace() -> None:
             tick = 0
-            while not done.wait(TICK_SECONDS / len(self.hosts)):
+            while not done.wait(TICK_SECONDS / len(self.hosts) * (1 + sum(not task.done() for task in tasks) / BACKLOG_PER_TICK)):
                 turn, index = divmod(tick := tick + 1, len(self.hosts))
                 tasks.extend(pool.submit(task, self.hosts[index]) for period, task in plan if (turn + index) % period == 0)
 
