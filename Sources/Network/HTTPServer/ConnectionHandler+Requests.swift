@@ -217,9 +217,11 @@ extension ConnectionHandler {
         inputEnd.note()
         keepAlive = false
         failBody(.disconnected)
-        respond(requestID, 503, .bytes(ByteBuffer(bytes: jsonError(reason)))) {
+        // Clients and replicas take 503 for the promise that a change has had no effect.
+        let isRead = isHead || method == .get
+        respond(requestID, isRead ? 503 : 500, .bytes(ByteBuffer(bytes: jsonError(reason)))) {
             $0.addJSONType()
-            $0.add("Retry-After", "1")
+            if isRead { $0.add("Retry-After", "1") }
         }
     }
 

@@ -15,7 +15,7 @@ public protocol RequestHandler: Sendable {
     /// Returns why to give up a request that has waited this long for the handler, or `nil` to wait on.
     ///
     /// The server asks about once a second, on the request's event loop. It sends the reason with
-    /// status 503, or closes the connection if the response has begun.
+    /// status 503 for a read and 500 otherwise, or closes the connection if the response has begun.
     func reasonToGiveUp(after wait: Duration) -> String?
 }
 

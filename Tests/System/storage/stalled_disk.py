@@ -121,7 +121,7 @@ def stall_under_load(lab, files):
     for fid, write in writes.items():
         (status, text), found = write.result(), ask(lab.port, fid)
         # Only a write that was inside the disk has an open outcome, and its response says so.
-        if status == 503 and b"may still take effect" in text and found == (200, LARGE):
+        if status == 500 and b"may still take effect" in text and found == (200, LARGE):
             continue
         assert found[0] == (200 if status == 201 else 404), (fid, status, text)
 

@@ -91,9 +91,9 @@ import ReplicaControl
             async let read = server.send("GET", "/4,01637037d6")
             async let write = server.post("/4,02637037d6", [2])
             let large = [UInt8](repeating: 7, count: 9 << 20)
-            for response in try await [read, write] {
-                #expect(response.status == 503 && response.text.contains("does not respond"))
-            }
+            let responses = try await [read, write]
+            #expect(responses.map(\.status) == [503, 500])
+            #expect(responses.allSatisfy { $0.text.contains("does not respond") })
             #expect(disk.blockedTransfers.load(ordering: .relaxed) >= 2)
             #expect(try await server.post("/3,02637037d6", large, type: "image/png").status == 201)
         }
