@@ -1,3 +1,4 @@
+import Locks
 import Model
 import Needles
 import RPC
