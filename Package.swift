@@ -347,8 +347,8 @@ let package = Package(
         tests(
             "MasterTests",
             [
-                "Access", "Allocation", "BucketMessages", "Bytes", "CatalogSupport", "Cluster",
-                "ClusterClient",
+                "Access", "AdminDocuments", "Allocation", "BucketMessages", "Bytes",
+                "CatalogSupport", "Cluster", "ClusterClient",
                 "HTTPClient", "HTTPServer", "Locks", "Log", "Master", "MasterAPI", "MasterClient",
                 "Model", "Pages", "PeerCalls", "Platform", "RPC", "Raft", "RaftLog", "RaftNode",
                 "ReplicaControl", "Sockets", "TestSupport", "WireMessages",

@@ -24,6 +24,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has pushed no metrics for 5 minutes"
           action: Restart it. If it was removed, delete its group from the Pushgateway.
+      - alert: WeedClientsFail
+        expr: >-
+          (max without (instance, pod, node) (weed_requests_failing)
+          or max without (instance, pod, node) (last_over_time(weed_requests_failing[2m]))) > 0
+        for: 2m
+        annotations:
+          summary: "Some or all {{ $labels.kind }}s fail"
+          action: "`weed status` says which and why."
       - alert: WeedVolumesUnavailable
         expr: >-
           (max without (instance, pod, node) (weed_volumes_unavailable)
@@ -68,12 +76,13 @@ groups:
         expr: SeaweedFS_volumeServer_disk_error_status > 0
         annotations:
           summary: "{{ $labels.instance }} rejects writes to {{ $labels.name }}"
-          action: "Check the server's /status and the disk. Move its volumes off with `weed drain`."
+          action: "The disk is full, read-only or hung. `weed status` says which, whether puts still work, and what to do."
       - alert: WeedDiskFillsUp
-        # The three parts:
+        # The four parts:
         # 1. At the rate of the last six hours, the disk is full in three days.
         # 2. That is no single burst: the disk filled as fast over 12 hours ago, or it is half full and still filling.
         # 3. That is no move, in which other disks gain space and the sum hardly falls. No automatic move uses a disk's last tenth.
+        # 4. That is no repair, which fills a disk with data that the cluster already had.
         expr: >-
           predict_linear(SeaweedFS_volumeServer_resource{type="avail"}[6h], 3 * 86400) < 0
           and (
@@ -88,6 +97,9 @@ groups:
               + on (job) group_left () 12 * sum by (job) (delta(SeaweedFS_volumeServer_resource{type="avail"}[6h])) > 0
             and ignoring (type)
               SeaweedFS_volumeServer_resource{type="avail"} > ignoring (type) SeaweedFS_volumeServer_resource{type="all"} / 10
+          ) unless ignoring (type) (
+            SeaweedFS_volumeServer_resource{type="avail"} > ignoring (type) SeaweedFS_volumeServer_resource{type="all"} / 10
+            and on () sum(avg_over_time(weed_jobs_running{kind=~"repair|rejoin|rebuild|replication"}[6h])) > 0.05
           )
         for: 1h
         annotations:

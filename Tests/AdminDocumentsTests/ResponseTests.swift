@@ -113,7 +113,12 @@ import Testing
             "lastBackup":\(backup),"backups":[\(backup)],"serversUp":1,"serversDown":1,
             "copies":[{"copies":3,"volumes":1,"ratio":"4+2","isTiered":true}],
             "encodedSurvive":{\(losses),"withChanges":{\(losses)}},"freeBytes":5,
-            "usable":[{"replication":"000","diskType":"hdd","bytes":5}]}
+            "usable":[{"replication":"000","diskType":"hdd","bytes":5}],
+            "clients":{"gets":{"state":"work","reasons":[],"secondsSinceSuccess":1},
+            "puts":{"state":"someFail","reasons":["r"]}},
+            "faults":[{"machine":"b","server":"b:2","directory":"/d","state":"is full",
+            "bytesAtRisk":2,"bytesWithOneCopy":1,"volumesUnavailable":0}],
+            "bytesAtRisk":2,"disksOutOfService":0}
             """)
     }
 

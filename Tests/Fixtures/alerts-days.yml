@@ -20,6 +20,22 @@ tests:
       - {series: 'SeaweedFS_volumeServer_resource{type="all", instance="a"}', values: 8000x600}
     promql_expr_test:
       - {expr: 'count(max_over_time(ALERTS{alertname="WeedDiskFillsUp", alertstate="firing"}[2d]))', eval_time: 24h, exp_samples: []}
+  - name: a repair of 20 hours fills most of a new disk
+    interval: 5m
+    input_series:
+      - {series: 'SeaweedFS_volumeServer_resource{type="avail", instance="a"}', values: 7900-24x240 2140x240}
+      - {series: 'SeaweedFS_volumeServer_resource{type="all", instance="a"}', values: 8000x600}
+      - {series: 'weed_jobs_running{kind="repair", instance="m"}', values: 1x240 0x240}
+    promql_expr_test:
+      - {expr: 'count(max_over_time(ALERTS{alertname="WeedDiskFillsUp", alertstate="firing"}[2d]))', eval_time: 39h, exp_samples: []}
+  - name: a repair takes the last tenth of a disk
+    interval: 5m
+    input_series:
+      - {series: 'SeaweedFS_volumeServer_resource{type="avail", instance="a"}', values: 700-5x60}
+      - {series: 'SeaweedFS_volumeServer_resource{type="all", instance="a"}', values: 8000x600}
+      - {series: 'weed_jobs_running{kind="repair", instance="m"}', values: 1x60}
+    promql_expr_test:
+      - {expr: 'count(max_over_time(ALERTS{alertname="WeedDiskFillsUp", alertstate="firing"}[2d]))', eval_time: 2h, exp_samples: [{value: 1}]}
   - name: uploads of ten minutes are no trend
     interval: 5m
     input_series:

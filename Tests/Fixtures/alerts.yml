@@ -83,6 +83,15 @@ tests:
       - {expr: 'count(ALERTS{alertname="WeedShardsDamaged", alertstate="firing"})', eval_time: 35m, exp_samples: [{value: 1}]}
       - {expr: 'count(ALERTS{alertname="WeedShardsDamaged", alertstate="firing"})', eval_time: 45m, exp_samples: [{value: 1}]}
       - {expr: 'count(ALERTS{alertname="WeedShardsDamaged", alertstate="firing"})', eval_time: 49m, exp_samples: []}
+  - name: puts fail for five minutes
+    interval: 1m
+    input_series:
+      - {series: 'weed_requests_failing{kind="put", instance="a"}', values: 0x4 1x4 0x10}
+      - {series: 'weed_requests_failing{kind="get", instance="a"}', values: 0x20}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="WeedClientsFail", alertstate="firing"})', eval_time: 6m, exp_samples: []}
+      - {expr: 'count(ALERTS{alertname="WeedClientsFail", alertstate="firing"})', eval_time: 8m, exp_samples: [{value: 1}]}
+      - {expr: 'count(ALERTS{alertname="WeedClientsFail", alertstate="firing"})', eval_time: 10m, exp_samples: []}
   - name: the cluster stays unhealthy across an election
     interval: 1m
     input_series:

@@ -22,6 +22,8 @@ extension BlackBox {
             try cluster.waitUntil("missing", "cluster status") { $0.code == 1 }
             let bad = try cluster.run("cluster status")
             #expect(bad.code == 1)
+            #expect(bad.output.hasPrefix("Gets work. Puts fail.\n"), "\(bad)")
+            #expect(bad.output.contains("Volume server \(gone) is disconnected: "))
             #expect(bad.output.contains("under-replicated"))
             #expect(bad.output.contains("Restart \(gone)."))
             #expect(bad.errors == "weed: 1 problem found\n")

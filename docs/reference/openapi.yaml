@@ -2380,6 +2380,40 @@ components:
           items: {$ref: "#/components/schemas/UsableSpace"}
           description: >-
             Up to 16 settings in use, those with the most volumes first. The entries are alternatives, not parts of a sum.
+        clients:
+          type: object
+          description: Whether gets and puts work now. A master without a leader reports this too.
+          required: [gets, puts]
+          properties:
+            gets: {$ref: "#/components/schemas/ClientVerdict"}
+            puts: {$ref: "#/components/schemas/ClientVerdict"}
+        faults: {type: array, items: {$ref: "#/components/schemas/MachineFault"}}
+        bytesAtRisk: {type: integer, format: int64, description: "The bytes that can be read, but lack a copy or a shard."}
+        disksOutOfService: {type: integer, description: "The disks of servers that are up which have failed, hang or are read-only."}
+
+    ClientVerdict:
+      type: object
+      required: [state, reasons]
+      properties:
+        state:
+          type: string
+          enum: [work, unknown, someFail, fail, refused]
+          description: The puts of a mirror's standby are `refused`.
+        reasons: {type: array, items: {type: string}}
+        secondsSinceSuccess: {type: integer, format: int64, description: The time since the last success at an S3 gateway.}
+
+    MachineFault:
+      type: object
+      description: A machine, volume server or disk that does not do its work.
+      required: [machine, state, bytesAtRisk, bytesWithOneCopy, volumesUnavailable]
+      properties:
+        machine: {type: string, description: The host of the servers' addresses.}
+        server: {type: string, description: Absent if the whole machine is concerned.}
+        directory: {type: string, description: Present if only this disk is concerned.}
+        state: {type: string, description: "What is wrong, in words."}
+        bytesAtRisk: {type: integer, format: int64, description: The bytes that lack a copy because of this fault.}
+        bytesWithOneCopy: {type: integer, format: int64, description: Those of them that have only one copy left.}
+        volumesUnavailable: {type: integer, description: The volumes that have no copy elsewhere.}
 
     BucketSummary:
       type: object

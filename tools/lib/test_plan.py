@@ -226,6 +226,7 @@ def full() -> list[Step]:
             "s3-applications": "Tests/System/s3/s3_applications.py --only acls,settings,tags,version2,origins,details,slashes,unknown,creators,nginx,caddy,"
                                "metadata,presigned,conditions,late",
             "s3-status": "Tests/System/s3/s3_status.py --only logs,missing,given_up,key_file,twins,conditions,pages",
+            "s3-verdicts": "Tests/System/s3/s3_verdicts.py --only reboot,no_leader",
             "s3-console": "Tests/System/s3/s3_console.py --only brief,origin,names",
             "s3-admin": "Tests/System/s3/s3_admin.py --only keys,revocation,key_file,hints,generations,one_line",
             "s3-rewind": "Tests/System/s3/s3_rewind.py --only objects,losses,damaged,stored",

@@ -82,14 +82,19 @@ package struct ListedVolume: Sendable {
     }
 
     /// Like ``findReplicas(on:)``, but throws if there is none.
-    package func replicas(on node: PeerAddress?) throws(ClientFailure) -> [Replica] {
+    ///
+    /// The error calls the volume `subject`, for a caller whose line already has the id.
+    package func replicas(on node: PeerAddress?, subject: String? = nil) throws(ClientFailure)
+        -> [Replica]
+    {
         let chosen = findReplicas(on: node)
         guard chosen.isEmpty else { return chosen }
+        let subject = subject ?? "volume \(id)"
         guard let node, !replicas.isEmpty else {
-            throw ClientFailure("volume \(id) has no current replica connected: see `weed status`")
+            throw ClientFailure("\(subject) has no current replica connected: see `weed status`")
         }
         throw ClientFailure(
-            "volume \(id) is not on \(node.http), but on "
+            "\(subject) is not on \(node.http), but on "
                 + replicas.map(\.node.http).joined(separator: ", "))
     }
 

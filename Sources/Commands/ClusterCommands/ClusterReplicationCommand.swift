@@ -31,9 +31,7 @@ struct ClusterReplicationCommand: Previewable {
     var changesData: Bool { replication != nil }
 
     func check() throws {
-        guard let replication,
-            replication.count != 3 || (try? ReplicaPlacement(parsing: replication)) == nil
-        else { return }
+        guard let replication, ReplicaPlacement(threeDigits: replication) == nil else { return }
         throw UsageError(
             "\"\(replication)\" is not a replication setting: use three digits, such as 002")
     }

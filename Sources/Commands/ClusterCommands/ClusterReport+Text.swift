@@ -20,17 +20,9 @@ extension ClusterReport {
             let lines = ["\(issue.title)\(since)"] + issue.reasons.map { "    \($0)" }
             return (lines + ["  \(issue.remedy)"]).map(Terminal.line).joined(separator: "\n")
         }
-        if isHealthy {
-            let counts = copies.map(CopyCount.actual) ?? Quantity.count(volumes ?? 0, "volume")
-            parts.insert(
-                Terminal.line("Cluster is healthy: \(bucketSummary?.text ?? counts)."), at: 0)
-        } else {
-            let affected = (bucketSummary?.affected ?? []).map {
-                let count = Quantity.count($0.buckets, "bucket is", "buckets are")
-                return Terminal.line("\(count) \($0.form): \($0.names)")
-            }
-            parts.insert(affected.joined(separator: "\n"), at: 0)
-        }
+        parts.insert(
+            contentsOf: [verdict, losses].map { $0.map(Terminal.line).joined(separator: "\n") },
+            at: 0)
         parts.append(totals.map(Terminal.line).joined(separator: "\n"))
         let tables = [
             masterTable, serverTable, gatewayTable, absentTable("DISCONNECTED", isRunning: false),
@@ -38,6 +30,33 @@ extension ClusterReport {
         ]
         parts += tables.filter { !$0.isEmpty }.map(\.text)
         return parts.filter { !$0.isEmpty }.joined(separator: "\n\n")
+    }
+
+    /// The first lines, which say what clients meet.
+    private var verdict: [String] {
+        let counts = copies.map(CopyCount.actual) ?? Quantity.count(volumes ?? 0, "volume")
+        let sentences = [
+            isHealthy ? "Cluster is healthy: \(bucketSummary?.text ?? counts)." : nil,
+            clients.map { "\($0.headline)." },
+        ].compactMap(\.self)
+        return [sentences.joined(separator: " ")] + (clients?.reasons ?? []).map { "    \($0)" }
+    }
+
+    /// The machines and disks that are at fault, and the buckets that they affect.
+    private var losses: [String] {
+        guard !isHealthy else { return [] }
+        let faults = faults ?? []
+        var lines = faults.prefix(MachineFault.listLimit).map(\.text)
+        if faults.count > MachineFault.listLimit {
+            lines.append("\(faults.count - MachineFault.listLimit) more have a fault.")
+        }
+        if let bytesAtRisk, bytesAtRisk > (faults.map(\.bytesAtRisk).max() ?? 0) {
+            lines.append("In all, \(Quantity.size(bytesAtRisk)) lack a copy or a shard.")
+        }
+        return lines
+            + (bucketSummary?.affected ?? []).map {
+                "\(Quantity.count($0.buckets, "bucket is", "buckets are")) \($0.form): \($0.names)"
+            }
     }
 
     private var totals: [String] {
@@ -52,7 +71,11 @@ extension ClusterReport {
             lines.append("Masters:         \(count(up: masters.count - down, down: down))\(caveat)")
         }
         if let serversUp, let serversDown {
-            lines.append("Volume servers:  \(count(up: serversUp, down: serversDown))")
+            let disks = disksOutOfService ?? 0
+            let caveat = ", but \(Quantity.count(disks, "disk is", "disks are")) out of service"
+            lines.append(
+                "Volume servers:  \(count(up: serversUp, down: serversDown))\(disks > 0 ? caveat : "")"
+            )
         }
         if let survives { lines.append("Data survives:   \(survives)") }
         if let buckets, let gateways {

@@ -65,7 +65,8 @@ extension VolumeAdmin {
 
         func describe(_ target: Target, _ cluster: AdminSession) throws -> String? {
             if let absence = target.absence { throw CommandFailure(absence) }
-            let nodes = try target.volume.replicas(on: node).map(\.node.http).listed()
+            let nodes = try target.volume.replicas(on: node, subject: "it").map(\.node.http)
+                .listed()
             return "would be marked \(isReadOnly ? "read-only" : "writable") on \(nodes)"
         }
 
@@ -78,7 +79,7 @@ extension VolumeAdmin {
                         if let absence = target.absence {
                             throw CommandFailure("\(absence): repeat this when the others are back")
                         }
-                        for replica in try target.volume.replicas(on: node) {
+                        for replica in try target.volume.replicas(on: node, subject: "it") {
                             await outcomes.record(target.id, on: replica.node) {
                                 try await mark(target.id, on: replica.node, cluster)
                             }

@@ -56,8 +56,7 @@ extension VolumeAdmin {
         }
 
         func check() throws {
-            guard replication.count == 3, (try? ReplicaPlacement(parsing: replication)) != nil
-            else {
+            guard ReplicaPlacement(threeDigits: replication) != nil else {
                 throw UsageError(
                     "\"\(replication)\" is not a replication setting: use three digits, such as 001"
                 )

@@ -378,11 +378,7 @@ extension MasterCore {
     /// Tells metrics and status that an assign has failed for lack of a volume.
     private func noteRefusal(of request: RequestedLayout) {
         counters.assignsWithoutVolume.add(request.collection)
-        shared.withLock { shared in
-            let topology = shared.topology
-            let now = shared.conditions.now
-            shared.leader?.unplacedUploads.note(request, in: topology, now: now)
-        }
+        shared.withLock { $0.leader?.evidence.noteRefusal(of: request, at: .now) }
     }
 
     /// Waits for another heartbeat while a new leader's volume servers reconnect (the warm-up),

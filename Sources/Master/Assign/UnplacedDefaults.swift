@@ -6,7 +6,7 @@ package import Pages
 /// Finds default settings for which the servers cannot place a volume, so that status warns before
 /// an upload fails.
 package struct UnplacedDefaults {
-    static let remedy =
+    package static let remedy =
         "Start or add volume servers with a suitable `-disk`, `-rack` and `-dataCenter`. "
         + "Or change the defaults, in the collection's rule, the masters' `-defaultReplication`, "
         + "or with `weed cluster replication`."

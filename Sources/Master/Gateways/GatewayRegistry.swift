@@ -46,6 +46,8 @@ package struct GatewayRegistry: Sendable {
         reply.upServers = core.shared.withLock { shared in
             let counts = shared.leader?.gateways.take(
                 report, from: request.gateway, hasFailedReload: request.hasFailedReload, at: .now)
+            let servers = ClientEvidence.digest(of: shared.topology)
+            shared.leader?.evidence.noteServers(servers, at: .now)
             if let counts { shared.history.add(s3: counts) }
             return (report?.suspects ?? []).prefix(GatewayReport.listLimit).filter {
                 shared.topology.server(at: $0).map { !$0.isSilent } ?? false

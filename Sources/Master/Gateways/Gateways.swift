@@ -23,6 +23,8 @@ package struct Gateways: Sendable {
         package fileprivate(set) var report: GatewayReport?
         /// Whether it runs on earlier keys or certificates, because its files are invalid.
         package fileprivate(set) var hasFailedReload = false
+        /// The age of ``report``.
+        package fileprivate(set) var silence = Duration.zero
 
         package var address: String { entry.address }
         package var version: String? { entry.version }
@@ -130,7 +132,8 @@ package struct Gateways: Sendable {
         guard !process.isUp(at: now) else {
             return Row(
                 entry: entry, state: .up, report: process.report,
-                hasFailedReload: process.hasFailedReload)
+                hasFailedReload: process.hasFailedReload,
+                silence: now.instant - process.last.instant)
         }
         entry.goneAt = process.last.milliseconds
         entry.hasStopped = process.hasStopped

@@ -158,14 +158,13 @@ package struct VolumeCreator: Sendable {
             // A failed job counts as a success if clients can already use the volume, because the
             // scheduler finishes the remaining work.
             if job.state == .done || shared.topology.volumes[id] != nil {
-                shared.leader?.failedCreation = nil
+                shared.leader?.evidence.noteCreation()
                 return nil
             }
             let error = job.state == .stopped ? "its job was stopped" : job.error
             guard let key = job.failedServer else { return "cannot create volume \(id): \(error)" }
             if let link = shared.topology.servers[key]?.link {
-                shared.leader?.failedCreation = FailedCreation(
-                    server: key, link: link, reason: error)
+                shared.leader?.evidence.noteFailedCreation(on: key, link, error, at: .now)
             }
             return "cannot create volume \(id) on \(error)"
         }

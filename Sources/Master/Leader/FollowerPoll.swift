@@ -20,6 +20,7 @@ package final class FollowerPoll: Sendable {
     /// One follower's answer.
     package struct Report: Sendable {
         package internal(set) var address: String
+        package let receivedAt = ContinuousClock.now
         package internal(set) var security = SecurityStatus()
         /// Its `-mdir`.
         var directory = ""

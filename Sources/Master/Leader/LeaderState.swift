@@ -31,8 +31,7 @@ struct LeaderState {
     let site = SiteMemory(term: .random(in: 1 ... .max))
     /// The start time and total work of each drain, for progress reports.
     var drainProgress: [DirectoryID: DrainProgress] = [:]
-    var unplacedUploads = UnplacedUploads()
-    var failedCreation: FailedCreation?
+    var evidence = ClientEvidence()
     var buckets = BucketNotes()
     var gateways = Gateways(since: .now)
     var keyQuestions = OpenQuestions()

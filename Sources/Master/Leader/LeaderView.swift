@@ -25,8 +25,7 @@ package struct LeaderView {
     package let awaited: [String]
     /// The notes about automatic work that outside tools, such as SeaweedFS's shell, have paused.
     package let pauses: [HealthIssue]
-    package let unplacedUploads: UnplacedUploads
-    package let failedCreation: FailedCreation?
+    package let evidence: ClientEvidence
     package let buckets: BucketNotes
     package let gateways: [Gateways.Row]
     package let history: ClusterHistory
@@ -41,8 +40,7 @@ package struct LeaderView {
         self.keyHashes = keyHashes
         topology = shared.topology
         scheduler = leader.scheduler
-        unplacedUploads = leader.unplacedUploads
-        failedCreation = leader.failedCreation
+        evidence = leader.evidence
         buckets = leader.buckets
         self.gateways = gateways
         history = shared.history

@@ -83,8 +83,8 @@ package struct ServerNode: ProtocolPeer {
     /// Why the cluster does without this server, of two that cannot exchange changes; see ``PeerFailure``.
     var brokenLink: String?
 
-    static let defaultDataCenter = "DefaultDataCenter"
-    static let defaultRack = "DefaultRack"
+    package static let defaultDataCenter = "DefaultDataCenter"
+    package static let defaultRack = "DefaultRack"
     /// The cap on the number of slots that a server reports for one disk type.
     static let slotLimit = 1 << 24
     /// The volume count at which a server gets no new volumes.

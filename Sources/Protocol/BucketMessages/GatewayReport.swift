@@ -39,7 +39,38 @@ package struct GatewayReport: Sendable, Codable {
     package var errors: UInt64 = 0
     package var latencies: [UInt64] = []
 
+    /// How its clients' gets and puts have ended lately; a gateway of release 0.7 does not say.
+    package var gets, puts: Outcomes?
+
     package init() {}
+
+    /// The recent outcomes of one kind of request.
+    package struct Outcomes: Sendable, Codable {
+        package var secondsSinceSuccess: Double?
+        /// The failures that later successes have not disproved, the latest first.
+        package var failures: [Failures]
+
+        package init(secondsSinceSuccess: Double?, failures: [Failures]) {
+            self.secondsSinceSuccess = secondsSinceSuccess
+            self.failures = failures
+        }
+    }
+
+    /// A series of requests for one bucket that have failed by the cluster's fault.
+    package struct Failures: Sendable, Codable {
+        package var bucket: String
+        package var count: Int
+        /// The HTTP status of the last one.
+        package var status: Int
+        package var secondsSinceLast: Double
+
+        package init(bucket: String, count: Int, status: Int, secondsSinceLast: Double) {
+            self.bucket = bucket
+            self.count = count
+            self.status = status
+            self.secondsSinceLast = secondsSinceLast
+        }
+    }
 
     /// The leader's response.
     package struct Reply: Sendable, Codable {

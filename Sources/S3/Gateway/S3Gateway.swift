@@ -34,6 +34,9 @@ package final class S3Gateway: RequestHandler {
     /// The keys in effect.
     package var keyRing: KeyRing { keys.withLock { $0 } }
 
+    /// How the gets and puts of clients have ended lately.
+    package var outcomes: ClientOutcomes { shared.outcomes }
+
     package func writeMetrics(to text: inout MetricsText) {
         shared.metrics.write(to: &text)
         shared.memory.write(to: &text)
@@ -105,6 +108,9 @@ package final class S3Gateway: RequestHandler {
         _ context: CallContext?, since start: ContinuousClock.Instant
     ) {
         shared.metrics.count(operation, status: response.status, since: start)
+        if let operation, let context {
+            shared.outcomes.note(operation, context.call, status: response.status, since: start)
+        }
         if let signer = context?.signer { exchange.noteUser(signer.name) }
         // The access log shows the path, which does not name the object of these requests.
         if let call = context?.call, let bucket = call.bucket,

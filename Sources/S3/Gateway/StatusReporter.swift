@@ -17,9 +17,13 @@ package final class StatusReporter: Sendable {
         var failures: [String: String] = [:]
         var metricsGateway: MetricsGateway?
         var questions: [KeyQuestion] = []
+        /// When the last report began, and the ``ClientOutcomes/revision`` that it had.
+        var last: (at: ContinuousClock.Instant, revision: UInt64)?
     }
 
     private static let interval = Duration.seconds(5)
+    /// The interval while requests fail, and until the leader knows that they succeed again.
+    private static let urgentInterval = Duration.seconds(1)
     /// The interval while a command waits for answers.
     private static let answeringInterval = Duration.milliseconds(250)
     /// How long a stopping gateway waits for the leader to take its last report.
@@ -27,6 +31,7 @@ package final class StatusReporter: Sendable {
 
     private let address: String
     private let cluster: ClusterLink.OnLoop
+    private let outcomes: ClientOutcomes
     private let source: Source
     private let logger: Logger
     /// The number by which the leader tells this process from others.
@@ -35,10 +40,12 @@ package final class StatusReporter: Sendable {
     private let state = Mutex(State())
 
     package init(
-        _ cluster: ClusterLink.OnLoop, address: String, logger: Logger, source: @escaping Source
+        _ cluster: ClusterLink.OnLoop, _ outcomes: ClientOutcomes, address: String, logger: Logger,
+        source: @escaping Source
     ) {
         self.address = address
         self.cluster = cluster
+        self.outcomes = outcomes
         self.source = source
         self.logger = logger.countingRepeats()
     }
@@ -46,13 +53,30 @@ package final class StatusReporter: Sendable {
     /// The Pushgateway that the leader has named.
     package var metricsGateway: MetricsGateway? { state.withLock { $0.metricsGateway } }
 
-    /// The time until the next report.
+    /// The time until a report may be due.
     var pause: Duration {
-        state.withLock { $0.questions.isEmpty } ? Self.interval : Self.answeringInterval
+        state.withLock { $0.questions.isEmpty } ? Self.urgentInterval : Self.answeringInterval
     }
 
-    /// Sends a report, and measures what the next one has to say; returns `nil` without a leader.
+    /// Returns whether a report is due, which then counts as sent.
+    private func claimReport() -> Bool {
+        let revision = outcomes.revision
+        return state.withLock { state in
+            if let last = state.last, last.revision == revision, state.questions.isEmpty,
+                .now - last.at < Self.interval
+            {
+                return false
+            }
+            state.last = (.now, revision)
+            return true
+        }
+    }
+
+    /// Sends a report, and measures what the next one has to say.
+    ///
+    /// The result is `nil` if no report is due, or no leader takes it.
     func report() async -> LeaderReply? {
+        guard claimReport() else { return nil }
         let before = Int64(clamping: WallClock.seconds)
         let reply: LeaderReply
         do {
@@ -102,6 +126,7 @@ package final class StatusReporter: Sendable {
         report.instance = instance
         report.uptimeSeconds = (.now - start) / .seconds(1)
         report.isStopping = isStopping
+        (report.gets, report.puts) = outcomes.summary(at: .now)
         report.clockLead = state.withLock { $0.clockLead }
         report.failures = state.withLock { $0.failures }
         report.suspects = Array(

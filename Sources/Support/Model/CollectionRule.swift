@@ -87,10 +87,7 @@ package struct CollectionRule: Sendable, Hashable {
             return parsed
         }
         switch field {
-        case .replication:
-            // A shorter text would be padded, and `2` would then mean three replicas.
-            replication = try value(
-                text.utf8.count == 3 ? try? ReplicaPlacement(parsing: text) : nil)
+        case .replication: replication = try value(ReplicaPlacement(threeDigits: text))
         case .ttl:
             // A bare number would mean minutes, which is too easily a mistake here.
             let hasUnit = text == "0" || UInt64(text) == nil

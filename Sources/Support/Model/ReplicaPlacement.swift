@@ -30,6 +30,14 @@ public struct ReplicaPlacement: Sendable, Hashable {
         self.init(stored: byte)
     }
 
+    /// Parses a setting that an operator has typed, or returns `nil` unless it has three digits.
+    ///
+    /// ``init(parsing:)`` would pad a shorter text, and `2` would then mean three replicas.
+    package init?(threeDigits text: String) {
+        guard text.utf8.count == 3, let parsed = try? Self(parsing: text) else { return nil }
+        self = parsed
+    }
+
     /// The byte stored in the superblock.
     public var stored: UInt8 { otherDataCenters * 100 + otherRacks * 10 + sameRack }
 

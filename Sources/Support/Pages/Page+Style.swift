@@ -20,6 +20,7 @@ extension Page {
         #events{margin-bottom:1.25rem}#buckets .bar{max-width:8rem;margin-left:auto}
         a{color:var(--accent)}:focus-visible{outline:2px solid var(--accent);outline-offset:2px}
         .verdict{border-left:.375rem solid var(--accent);padding:.5rem 1rem;margin:.5rem 0}
+        .verdict ul{list-style:none}.verdict :is(p,ul){margin-top:.4rem}.faults{font-weight:600}
         .attention{border-color:var(--warn)}.unreadable,.atRisk,.unwritable{border-color:var(--bad)}
         .troubles{list-style:none}.troubles>li{background:var(--card);border:1px solid var(--line);
         border-left:.375rem solid var(--line);border-radius:.25rem;padding:.75rem 1rem;margin:.75rem 0}
@@ -43,9 +44,9 @@ extension Page {
         border:1px solid var(--soft);border-radius:.25rem;padding:.25rem .6rem}input{min-width:0;width:16rem}
         #events ol{list-style:none;font-size:.925rem}#events li{padding:.2rem 0}.loud span{color:var(--warn)}
         #events time{font-variant-numeric:tabular-nums;margin-right:.5rem}
-        #contents{position:sticky;top:0;z-index:1;flex-wrap:nowrap;overflow-x:auto;white-space:nowrap;gap:1.25rem;
+        #contents{position:sticky;top:0;z-index:1;white-space:nowrap;gap:0 1.25rem;
         margin:-.75rem 0 1rem;background:var(--back);border-bottom:1px solid var(--line);font-size:.925rem}
-        #contents a{padding:.6rem 0;text-decoration:none}section{scroll-margin-top:3.5rem}
+        #contents a{padding:.6rem 0;text-decoration:none}section{scroll-margin-top:5.5rem}
         .charts{display:grid;grid-template-columns:repeat(auto-fit,minmax(9.5rem,1fr));
         gap:1rem 1.5rem;margin-bottom:.5rem}
         figure{margin:0}figcaption{color:var(--soft);font-size:.85rem}
@@ -57,7 +58,7 @@ extension Page {
         #lost{position:sticky;top:0;z-index:2;background:var(--card);color:var(--bad);border:1px solid;
         padding:.5rem 1rem}
         small{display:block}strong{color:var(--bad);font-weight:600}
-        @media(max-width:48rem){table,thead,tbody{display:block}thead tr{display:flex;flex-wrap:wrap;gap:0 1rem}
+        @media(max-width:48rem){#contents{flex-wrap:nowrap;overflow-x:auto}table,thead,tbody{display:block}thead tr{display:flex;flex-wrap:wrap;gap:0 1rem}
         thead th{border:0;padding:.3rem 0}thead th:not(:has(a)){display:none}thead tr:has(a)::before{content:"Sort by";
         padding:.3rem 0}
         tbody tr{display:grid;grid-template-columns:repeat(2,minmax(0,1fr));overflow-wrap:anywhere;

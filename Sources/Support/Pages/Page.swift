@@ -55,6 +55,11 @@ public struct Page: Sendable {
     /// Whether the headline is marked as a failure although there is no health issue.
     package var isFailure = false
 
+    /// The headline in place of the worst issue's effect, if there are problems.
+    package var alarm: String?
+    /// The content between the headline and the issues.
+    package var lead: HTML = ""
+
     /// Creates a page and sorts its health issues by severity.
     public init(
         _ name: String, healthIssues: [HealthIssue], verdict: String, summary: HTML = "",
@@ -110,10 +115,13 @@ public struct Page: Sendable {
     private var state: HTML {
         let warning = healthIssues.first(where: \.isProminent)
         let worst = min(
-            healthIssues.first?.effect ?? .note, isFailure || warning != nil ? .attention : .note)
+            healthIssues.map(\.effect).min() ?? .note,
+            isFailure || warning != nil ? .attention : .note)
         let things = count == 1 ? "1 problem found" : "\(count) problems found"
         let head =
-            if let bad = worst.verdict { "\(bad): \(things)" } else if count > 0 {
+            if let alarm, count > 0 { "\(alarm). \(things)" } else if let bad = worst.verdict {
+                "\(bad): \(things)"
+            } else if count > 0 {
                 "\(verdict); \(things)"
             } else if let warning { "\(verdict). \(warning.title)" } else { verdict }
         let cards = healthIssues.map(\.html)
@@ -121,7 +129,7 @@ public struct Page: Sendable {
             "<div><dt>\(name)</dt><dd>\(value)</dd></div>"
         }
         return """
-            <div class="verdict \(worst.rawValue)" role="status"><h1>\(head)</h1></div>
+            <div class="verdict \(worst.rawValue)" role="status"><h1>\(head)</h1>\(lead)</div>
             \(cards.isEmpty ? "" : "<ol class=\"troubles\">\(cards)</ol>" as HTML)\(summary)
             \(facts.isEmpty ? "" : "<dl>\(facts)</dl>" as HTML)
             """

@@ -59,7 +59,7 @@ struct PageTests {
             await settled { titles(core) == ["1 volume is unavailable"] }
             let issue = HealthIssues(core: core).all(ClusterView.of(core)).first
             #expect(issue?.reasons == ["a:1 is disconnected and holds volume 1"])
-            #expect(page(core).contains("<h1>Some files cannot be read: 1 problem found</h1>"))
+            #expect(page(core).contains("<h1>Some gets fail. Puts work. 1 problem found</h1>"))
             #expect(page(core).contains("Disconnected servers and disks"))
         }
         try await report(one, to: next)
@@ -98,10 +98,10 @@ struct PageTests {
         try await core.report(report, from: server)
         #expect(
             titles(core).prefix(3) == [
-                "1 volume is under-replicated", "1 volume is not writable", "A disk is nearly full",
+                "A disk is nearly full", "1 volume is under-replicated", "1 volume is not writable",
             ])
         let page = page(core)
-        #expect(page.contains("<h1>Some files are at risk: 3 problems found</h1>"))
+        #expect(page.contains("<h1>Gets and puts work. 3 problems found</h1>"))
         #expect(page.contains("&lt;i&gt;damaged&lt;/i&gt;") && !page.contains("<i>damaged"))
         report.diskSpace = [:]
         report.condition.problems = [

@@ -69,6 +69,8 @@ class RecordedSection:
         output = replace_all(self.cluster.finish(process, code, says), {real: name for name, real in names.items()})
         # The tables that end every status say nothing about the problem.
         output = re.sub(r"\n+(Masters: |MASTER  ).*", "\n...\n", output, flags=re.DOTALL)
+        # The manual shows the verdict on gets and puts only where the cluster has a problem.
+        output = re.sub(r"(?m)^(Cluster is healthy: .*?\.) (Some g|G)ets .*\n(    .*\n)*", r"\1\n", output)
         check(IS_RECORDING or wording(output) == wording(shown["output"]),
               f"{self.heading}: `{shown['command']}` printed this; if it is right, run again with RECORD=1:\n{output}")
         return output

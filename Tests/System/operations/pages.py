@@ -94,7 +94,7 @@ def outages(lab):
                  == dict.fromkeys(MASTERS + SERVERS, version))
         assert tab.headline() == "Healthy: 2 volumes have 2 copies"
         assert tab.evaluate("document.querySelector('header time').innerText").endswith(" UTC-03:30")
-        assert {"Free, raw", "Usable with 001"} <= tab.facts().keys()
+        assert {"Free, raw", "Usable with 2 copies"} <= tab.facts().keys()
         tab.inspect("healthy")
         refusal = lab.outcome("upload", MASTER_FLAG, "-replication=100", __file__)
         assert refusal.returncode == 1 and "needs 2 data centers" in refusal.stderr and "waiting" not in refusal.stderr, refusal
@@ -109,7 +109,7 @@ def outages(lab):
         lab.named[SERVERS[1]].kill()
         lab.wait("the page to refresh", lambda: tab.facts()["Servers up"] == "1 of 2")
         assert tab.column("servers", "State") == {SERVERS[0]: "up", SERVERS[1]: "down"}
-        assert tab.facts()["Usable with 001"] == "0 bytes" and tab.column("volumes", "Copies up")[volume] == "1 of 2"
+        assert tab.facts()["Usable with 2 copies"] == "0 bytes" and tab.column("volumes", "Copies up")[volume] == "1 of 2"
         assert "1 of 2 up, 1 down" in status(lab)
         tab.inspect("server-down")
         assert tab.look_up(fid) == "1 of 2 copies of this file is intact"

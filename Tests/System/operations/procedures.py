@@ -36,8 +36,8 @@ class Example(Cluster):
         super().close()
         self.cleanups.close()
 
-    def set_up(self, files, replication="001", servers=3, masters=1, third_flags=()):
-        self.start(0, masters, ["-repairAfterSeconds=900"])
+    def set_up(self, files, replication="001", servers=3, masters=1, third_flags=(), repair_delay=900):
+        self.start(0, masters, [f"-repairAfterSeconds={repair_delay}"])
         self.first, self.second, self.third = trio = [self.new_server(), self.new_server(), self.new_server(*third_flags)]
         for nodes, port in (trio, 8080), (self.masters, 9333):
             self.names |= {f"10.0.0.{number}:{port}": node.address for number, node in enumerate(nodes, 1)}

@@ -11,7 +11,7 @@ extension Advice {
         [
             tooOldServers, identityConflicts, writeKeyMismatches, readKeyMismatches,
             closedToBrowsers,
-            peerFailures, duplicates, silentServers, outdatedDisks, failedDisks, damage,
+            peerFailures, duplicates, silentServers, outdatedDisks, failedDisks,
             directories,
             fullDisks, absentServers,
         ].compactMap(\.self)
@@ -80,8 +80,10 @@ extension Advice {
                 + "security.toml, and send them SIGHUP.")
     }
 
-    private var peerFailures: HealthIssue? {
-        let lines = PeerFailure.all(in: view.topology).map {
+    private var peerFailures: HealthIssue? { Self.peerFailures(in: view.topology) }
+
+    static func peerFailures(in topology: Topology) -> HealthIssue? {
+        let lines = PeerFailure.all(in: topology).map {
             "\($0.server.url) to \($0.peer.url): \($0.reason)"
         }
         guard !lines.isEmpty else { return nil }
@@ -124,12 +126,12 @@ extension Advice {
         return HealthIssue(
             .attention, Advice.count(urls.count, "volume server", "is", "are") + " not responding",
             reasons: urls.map { "\($0) has sent no heartbeat for 15 s" }.limited,
-            remedy: "Check the process, its machine and the network. New files go to other servers."
-        )
+            remedy: "Check the process, its machine and the network."
+                + (isWritable ? " New files go to other servers." : ""))
     }
 
     /// Reports damaged replicas, using the server's own message if it has sent one.
-    private var damage: HealthIssue? {
+    var damage: HealthIssue? {
         var lines = problems(where: \.isOfVolumes)
         let told = Set(
             view.topology.servers.values.filter {
@@ -224,7 +226,9 @@ extension Advice {
                 ? "1 data directory needs attention"
                 : "\(lines.count) data directories need attention",
             reasons: lines.limited,
-            remedy: "Until this is fixed, new files go to other disks, if any."
+            remedy: (isWritable
+                ? "Until this is fixed, new files go to other disks."
+                : "Puts resume by themselves once this is fixed, or disks are added.")
                 + (view.topology.catalog.site.state.role == .standby
                     ? " This site is a standby: if you delete files to make room, do so on the primary."
                     : ""))

@@ -178,6 +178,9 @@ extension Advice {
             remedy += "Start all volume servers."
         } else if let holder = view.conditions.lockHolder {
             remedy += "Repair is paused while \(holder) holds the admin lock."
+        } else if repair(.underReplicated) == nil {
+            // No server can take a copy, so there is no repair to wait for.
+            remedy += stopped.isEmpty ? "" : "Its replicas then catch up by themselves."
         } else if let delay = view.scheduler.settings.repairDelay {
             remedy +=
                 "Repair starts automatically after a volume has been under-replicated for "
@@ -191,9 +194,11 @@ extension Advice {
         }
         let blocked = volumes.first { commands(.underReplicated, of: $0) != [.repair] }
         if let repair = repair(.underReplicated) {
-            remedy += " " + repair.offer("To repair now") + (blocked == nil ? "" : ".")
+            remedy +=
+                " " + repair.offer("If the missing replicas are lost for good, repair now")
+                + (blocked == nil ? "" : ".")
         }
-        if let blocked { remedy += " " + unblocking(blocked) }
+        if let blocked { remedy += (remedy.isEmpty ? "" : " ") + unblocking(blocked) }
         return HealthIssue(
             .atRisk, title(.underReplicated, "is", "are", "under-replicated"),
             seconds: seconds(.underReplicated),
@@ -211,6 +216,18 @@ extension Advice {
         return bytes > 0 ? ["files with only two copies: \(Quantity.size(bytes))"] : []
     }
 
+    /// Returns whether a volume waits for a disk that its running server reports as out of service.
+    private func lacksFailedDisk(_ volume: VolumeHealth) -> Bool {
+        let topology = view.topology
+        guard !topology.servers.values.contains(where: \.lacksOwnDisk) else { return true }
+        return volume.set.awaited.contains { replica in
+            guard let row = topology.catalog.directories[replica.directory] else { return false }
+            return topology.server(at: row.url)?.condition.problems.contains {
+                $0.directory == row.path && [.failed, .unusable].contains($0.kind)
+            } == true
+        }
+    }
+
     /// Returns the remedy for an under-replicated volume that a repair cannot complete.
     private func unblocking(_ volume: VolumeHealth) -> String {
         let shared = remedy(.underReplicated, of: volume)
@@ -218,7 +235,7 @@ extension Advice {
         let setting = volume.set.row.replication
         let lack = "No server can take a replica of volume \(ids) as \(setting) requires."
         // A lower setting would outlast the outage, and the disk's own issue has a better command.
-        if view.topology.servers.values.contains(where: \.lacksOwnDisk), !volume.mayBeStale,
+        if lacksFailedDisk(volume), !volume.mayBeStale,
             case .setReplication? = shared?.commands.last
         {
             return "\(lack) Replace the disk that is out of service."
@@ -239,7 +256,13 @@ extension Advice {
             return
                 "\(lack) Make the disk of \(unwritable.listed(5)) writable again, or add a server."
         }
-        return "\(lack) Add one. "
+        // A reboot must not cost a volume its replication, unless clients cannot wait.
+        let absence = volume.state?.degradedSince.map { view.conditions.now - $0 } ?? .zero
+        let isAway = volume.set.awaited.contains { $0.server == nil }
+        if isWritable, isAway, ShortOutage.covers(absence, view) {
+            return "If a server is lost for good, see \"Replace a machine\" in the manual."
+        }
+        return "\(lack) \(isAway ? "If the missing one is lost for good, add" : "Add") one. "
             + shared.offer("If you have no other, go on with the servers that are there")
             + ". Set \(setting) again when you have more."
     }
@@ -356,7 +379,7 @@ extension Advice {
         return HealthIssue(
             .attention, Advice.count(count, "volume", "is", "are") + " not writable",
             reasons: Advice.reasons(reasons),
-            remedy: "Reads continue, and new files go to other volumes."
+            remedy: "Reads continue\(isWritable ? ", and new files go to other volumes" : "")."
                 + HealthIssue.effectOnBuckets(ofReadOnly: kinds)
                 + (health.count(.settingsDiffer) == 0
                     ? ""

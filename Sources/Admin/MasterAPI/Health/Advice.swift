@@ -18,6 +18,8 @@ struct Advice {
     let backups: BackupSchedules
     /// The volume that ``health`` describes, or `nil` if it describes the cluster.
     var only: VolumeID?
+    /// Whether puts work, so that no step is urgent; see ``ServiceCheck/isWritable``.
+    var isWritable = true
 
     init(_ leader: ClusterView.LeaderHealth, master: String, backups: BackupSchedules) {
         view = leader.view

@@ -30,10 +30,12 @@ struct BucketHealth {
         }
     }
 
-    private struct Setting: Hashable {
-        let replication: ReplicaPlacement
-        let diskType: String
-        var members: [Location] = []
+    /// The replication that would give a names volume a third replica.
+    struct ThirdReplica {
+        let id: VolumeID
+        let setting: ReplicaPlacement
+        /// Whether that replica would be in another data center.
+        let isRemote: Bool
     }
 
     private let view: LeaderView
@@ -42,49 +44,37 @@ struct BucketHealth {
     private(set) var found: [Issue: [BucketName]] = [:]
     /// The buckets that take no writes while some server is off.
     private(set) var withoutSpare: Set<BucketName> = []
-    /// For each bucket with ``Issue/namesWithoutSpare``, the replication that its names could have.
-    private(set) var thirdReplicas: [(id: VolumeID, setting: ReplicaPlacement, isRemote: Bool)] = []
-    /// The results for the few distinct settings, so that a bucket costs no look at the servers.
-    private var raised: [Setting: ReplicaPlacement?] = [:]
-    private var spares: [Setting: Bool] = [:]
+    /// One entry for each bucket with ``Issue/namesWithoutSpare``.
+    private(set) var thirdReplicas: [ThirdReplica] = []
 
     var isInUse: Bool { !buckets.isEmpty || !view.gateways.isEmpty }
     private var catalog: Catalog { view.topology.catalog }
+    /// A standby's buckets are incomplete while they are copied, and only the primary can change them.
+    private var isPrimary: Bool { catalog.site.state.role.servesClients }
 
     init(_ leader: ClusterView.LeaderHealth) { self.init(leader.view, leader.health, among: nil) }
 
+    /// Judges the `chosen` buckets, or all of them.
     init(_ view: LeaderView, _ health: Health, among chosen: [BucketName]?) {
         self.view = view
         let table = view.topology.catalog.buckets
+        // Only a marker tells a bucket's data from an ordinary collection with such a name.
         let nameless = view.topology.namelessBuckets.filter {
             table[$0].data.contains { view.buckets.markers[$0]?.isThere == true }
         }
         buckets = chosen ?? (table.all + nameless.sorted())
         let hasLosses = !health.isWarmingUp && health.count(.lost, .onlyStale) > 0
-        // A standby's buckets are incomplete while they are copied, and only the primary can change them.
-        let isPrimary = catalog.site.state.role.servesClients
+        var spares = SpareCheck(view.topology)
         for bucket in buckets {
             guard let names = table[bucket].names.max().flatMap({ catalog[$0] }) else {
                 if isPrimary, nameless.contains(bucket) { note(.namesMissing, bucket) }
                 continue
             }
             if table[bucket].names.count > 1 { note(.namesDuplicated, bucket) }
-            if hasLosses, let volume = view.health(of: names.id),
-                volume.has(.lost) || volume.has(.onlyStale)
-            {
-                note(.namesUnavailable, bucket)
-            }
-            guard isPrimary, names.stage == .established,
-                !view.scheduler.isArriving(names.id, view.conditions)
-            else { continue }
-            if view.buckets.markers[names.id]?.isThere == false { note(.descriptorMissing, bucket) }
-            switch view.buckets.findings[names.id] {
-            case .dataMissing?: note(.dataMissing, bucket)
-            case .sweepWaiting?: note(.sweepWaiting, bucket)
-            case .sweepOverdue?: note(.sweepOverdue, bucket)
-            case nil: break
-            }
-            judgeSpare(of: bucket, names, data: table[bucket].data.max().flatMap { catalog[$0] })
+            if hasLosses, isUnavailable(names) { note(.namesUnavailable, bucket) }
+            guard isInService(names) else { continue }
+            noteFindings(about: bucket, names)
+            noteSpare(of: bucket, names, &spares)
         }
     }
 
@@ -92,58 +82,36 @@ struct BucketHealth {
         found[issue, default: []].append(bucket)
     }
 
-    /// Names stay in their volume and need two members, but data can go to a volume on other servers.
-    private mutating func judgeSpare(of bucket: BucketName, _ names: VolumeRow, data: VolumeRow?) {
-        let hasDataSpare =
-            data.map { hasSpare(Setting(replication: $0.replication, diskType: $0.diskType)) }
-            ?? true
-        if !hasDataSpare || names.replication.copies < 3 { withoutSpare.insert(bucket) }
-        guard hasDataSpare, names.replication.copies == 2, (data ?? names).replication.copies == 2,
-            let members = ReplicaSet(names.id, in: view.topology)?.members.map(\.server.location),
-            names.replication.fit(members) == 2
-        else { return }
-        let setting = Setting(
-            replication: names.replication, diskType: names.diskType, members: members)
-        let third = raised[setting] ?? raise(setting)
-        raised[setting] = .some(third)
-        guard let third else { return }
-        note(.namesWithoutSpare, bucket)
-        thirdReplicas.append(
-            (names.id, third, third.otherDataCenters > names.replication.otherDataCenters))
+    private func isUnavailable(_ names: VolumeRow) -> Bool {
+        view.health(of: names.id).map { $0.has(.lost) || $0.has(.onlyStale) } ?? false
     }
 
-    /// Returns the nearest replication that adds a third replica, and moves neither of the two.
-    private func raise(_ setting: Setting) -> ReplicaPlacement? {
-        let others = Self.removing(setting.members, from: places(setting))
-        return [1, 10, 100].map { ReplicaPlacement(stored: setting.replication.stored + $0) }
-            .first { $0.canComplete(setting.members, from: others) }
+    /// Returns whether a bucket is complete and takes changes, unlike one that is still arriving.
+    private func isInService(_ names: VolumeRow) -> Bool {
+        isPrimary && names.stage == .established
+            && !view.scheduler.isArriving(names.id, view.conditions)
     }
 
-    private static func removing(_ some: [Location], from all: [Location]) -> [Location] {
-        some.reduce(into: all) { rest, place in
-            if let index = rest.firstIndex(of: place) { rest.remove(at: index) }
+    /// Notes what the leader's probes and the gateways have found inside a bucket.
+    private mutating func noteFindings(about bucket: BucketName, _ names: VolumeRow) {
+        if view.buckets.markers[names.id]?.isThere == false { note(.descriptorMissing, bucket) }
+        switch view.buckets.findings[names.id] {
+        case .dataMissing?: note(.dataMissing, bucket)
+        case .sweepWaiting?: note(.sweepWaiting, bucket)
+        case .sweepOverdue?: note(.sweepOverdue, bucket)
+        case nil: break
         }
     }
 
-    private mutating func hasSpare(_ setting: Setting) -> Bool {
-        if let known = spares[setting] { return known }
-        let all = places(setting)
-        let reduced = view.topology.allowsFewerReplicas ? setting.replication.withOneFewer : nil
-        let result =
-            !all.isEmpty
-            && Set(all).allSatisfy {
-                (reduced ?? setting.replication).canComplete(
-                    [], from: Self.removing([$0], from: all))
-            }
-        spares[setting] = result
-        return result
-    }
-
-    private func places(_ setting: Setting) -> [Location] {
-        view.topology.connectedServers.filter {
-            $0.diskTypes.contains(setting.diskType)
-                && view.topology.servers[$0.key]?.isDrained == false
-        }.map(\.location)
+    private mutating func noteSpare(
+        of bucket: BucketName, _ names: VolumeRow, _ spares: inout SpareCheck
+    ) {
+        let data = catalog.buckets[bucket].data.max().flatMap { catalog[$0] }
+        if !spares.hasSpare(names: names, data: data) { withoutSpare.insert(bucket) }
+        guard let setting = spares.thirdReplica(names: names, data: data) else { return }
+        note(.namesWithoutSpare, bucket)
+        let isRemote = setting.otherDataCenters > names.replication.otherDataCenters
+        thirdReplicas.append(ThirdReplica(id: names.id, setting: setting, isRemote: isRemote))
     }
 
     func write(to text: inout MetricsText) {

@@ -15,6 +15,7 @@ struct ClusterView {
         let health: Health
         let drains: [DrainReport]
         var unconvertedVolumes: [UnconvertedVolume] = []
+        var losses = VolumeLosses()
 
         /// Returns the number of volumes with an issue, including ``unconvertedVolumes``.
         func count(_ kind: VolumeIssue.Kind) -> Int {
@@ -37,12 +38,16 @@ extension ClusterView {
         guard masters.isOwn, let view = core.leaderView else {
             return ClusterView(masters: masters, leader: nil)
         }
-        let health = Health(view.topology, view.scheduler, view.conditions, visit: visit)
+        var losses = VolumeLosses()
+        let health = Health(view.topology, view.scheduler, view.conditions) {
+            losses.add($0, in: view.topology)
+            visit($0)
+        }
         return ClusterView(
             masters: masters,
             leader: .init(
                 view: view, health: health, drains: core.drainReports(view),
-                unconvertedVolumes: UnconvertedVolume.all(in: view.topology)))
+                unconvertedVolumes: UnconvertedVolume.all(in: view.topology), losses: losses))
     }
 }
 

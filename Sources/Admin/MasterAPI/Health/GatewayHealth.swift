@@ -35,6 +35,13 @@ struct GatewayHealth {
         ]).filter { !$0.reasons.isEmpty }
     }
 
+    /// Whether clients cannot reach the buckets, because no gateway runs.
+    var areAllGone: Bool {
+        let catalog = view.topology.catalog
+        return gone.count == view.gateways.count && !gone.isEmpty && !catalog.buckets.isEmpty
+            && catalog.site.state.role.servesClients
+    }
+
     private func secondsGone(_ row: Gateways.Row) -> UInt64 {
         view.conditions.wallSeconds - min((row.goneAt ?? .max) / 1000, view.conditions.wallSeconds)
     }
@@ -55,10 +62,7 @@ struct GatewayHealth {
                     "Start the gateway. If it is running, its log says why it does not reach the masters. "
                     + "To take one off this list: \(forget)")
         }
-        let catalog = view.topology.catalog
-        if gone.count == view.gateways.count, !catalog.buckets.isEmpty,
-            catalog.site.state.role.servesClients
-        {
+        if areAllGone {
             return [
                 issue(
                     .attention, "No S3 gateway is running, so clients cannot reach the buckets",

@@ -19,6 +19,14 @@ struct HealthIssues {
 
     /// Like ``all(_:)``, for a caller that uses the survey of `view` too.
     func all(_ view: ClusterView, _ survey: LeaderSurvey?) -> [HealthIssue] {
+        let known = ofServersAndVolumes(view, survey)
+        guard let survey, !survey.leader.health.isWarmingUp else { return known }
+        let more = ServiceAdvice(check: survey.service, policy: core.policy).issues(beside: known)
+        return more.filter { $0.effect != .note } + known + more.filter { $0.effect == .note }
+    }
+
+    private func ofServersAndVolumes(_ view: ClusterView, _ survey: LeaderSurvey?) -> [HealthIssue]
+    {
         directoryIssues(view.masters) + peerHealthIssues + failedReloads(view)
             + clusterIssues(view, survey)
             + core.accessIssues + core.misdirectedServers.issues(advertised: core.advertised)
@@ -118,28 +126,25 @@ struct HealthIssues {
         let mirror = MirrorHealth(leader.view)?.issues(master: core.advertised) ?? []
         let gateways = GatewayHealth(leader.view).issues(master: core.advertised)
         let disks = survey.disks?.issues ?? []
-        let told =
-            advice.servers + gateways + leader.drains.map(advice.drain) + leader.view.pauses
-            + mirror
+        let masters = silentMasters(view.masters, leader.view)
+        let servers = advice.servers + gateways
+        let damage = [advice.damage].compactMap(\.self)
+        let work = leader.drains.map(advice.drain) + leader.view.pauses + mirror
         let backups = BackupHealth(core).issues(master: core.advertised)
         // Until every server has sent a heartbeat, healthy volumes appear to lack replicas.
         guard !leader.health.isWarmingUp else {
-            return silentMasters(view.masters) + [leader.view.warmUp] + disks + told + backups
+            return masters + [leader.view.warmUp] + disks + servers + damage + work + backups
         }
-        let first =
-            disks + silentMasters(view.masters)
-            + (leader.view.topology.servers.isEmpty ? [noServer(leader.view)] : [])
-            + (leader.view.failedCreation?.issues(in: leader.view.topology, core.policy) ?? [])
-        var unplaced = leader.view.unplacedUploads.issues(
-            in: leader.view.topology, now: leader.view.conditions.now)
-        if unplaced.isEmpty {
-            unplaced = UnplacedDefaults(topology: leader.view.topology).issues
-        }
+        // The machines and disks are the causes, and the volumes only show the effects.
+        let machines =
+            disks + masters + (leader.view.topology.servers.isEmpty ? [noServer(leader.view)] : [])
+            + leader.view.unknownServers + servers
+        let unplaced = UnplacedDefaults(topology: leader.view.topology).issues
         let copied = leader.view.scheduler.running.values.reduce(0.0) { $0 + Double($1.copied) }
         let forecasts = SpaceForecast(history: leader.view.history, copiedBytes: copied).issues(
             survey.summary.usable)
         var all =
-            first + advice.volumes + leader.view.unknownServers + told + unplaced + forecasts
+            machines + advice.volumes + damage + work + unplaced + forecasts
             + RuleSurvey(leader.view).issues(advice) + SpaceIssues(advice: advice).all
         all += ReplicationAdvice(advice: advice, flags: GivenReplications(core)).issues
         all += survey.summary.buckets.issues(advice) + backups
@@ -183,7 +188,7 @@ struct HealthIssues {
         return issue
     }
 
-    private func silentMasters(_ view: MastersView) -> [HealthIssue] {
+    private func silentMasters(_ view: MastersView, _ leader: LeaderView) -> [HealthIssue] {
         // The cause of their silence is known, and a restart would not help.
         let withoutState = Set(
             core.followers.reports.filter { $0.directoryProblem != nil }.map(\.address))
@@ -203,11 +208,15 @@ struct HealthIssues {
                     remedy: "Check the disk of its `-mdir`, and stop no other master until then.")
             }
             guard row.isSilent, !withoutState.contains(row.address) else { return nil }
+            let report = core.followers.reports.first { $0.address == row.address }
+            let silence = report.map { .now - $0.receivedAt } ?? leader.conditions.now
+            let removal =
+                ShortOutage.covers(silence, leader)
+                ? "," : ": `weed raft remove \(row.id) -master=\(core.advertised.shellWord)`, and"
             return HealthIssue(
                 .attention, "Master \(row.address) is not responding",
-                remedy: "Restart it with its `-mdir`. If it is permanently lost: `weed raft "
-                    + "remove \(row.id) -master=\(core.advertised.shellWord)`, and see \"Replace a "
-                    + "machine\" in the manual.")
+                remedy: "Restart it with its `-mdir`. If it is permanently lost\(removal) see "
+                    + "\"Replace a machine\" in the manual.")
         }
     }
 

@@ -7,6 +7,8 @@ struct LeaderSurvey {
     let leader: ClusterView.LeaderHealth
     let advice: Advice
     let summary: ClusterSummary
+    let service: ServiceCheck
+    let faults: MachineFaults
     /// The value is `nil` unless `weed server -eachDisk` runs a server.
     let disks: DiskAdvice?
 
@@ -14,7 +16,12 @@ struct LeaderSurvey {
     init?(_ view: ClusterView, _ core: MasterCore) {
         guard let leader = view.leader else { return nil }
         self.leader = leader
-        advice = Advice(leader, master: core.advertised, backups: BackupHealth(core).all)
+        service = ServiceCheck(leader)
+        let masters = MemberRow.rows(core, view.masters).filter { !$0.isSilent }
+        faults = MachineFaults(leader, liveMasters: masters.map(\.address))
+        var advice = Advice(leader, master: core.advertised, backups: BackupHealth(core).all)
+        advice.isWritable = service.isWritable
+        self.advice = advice
         summary = ClusterSummary(leader)
         disks = DiskAdvice(advice, summary)
     }

@@ -18,8 +18,7 @@ struct ReportRoute {
     func reply(_ peers: PeerVersions, _ disclosure: Disclosure, isForwarded: Bool, pretty: Bool)
         -> Reply
     {
-        var affected = AffectedBuckets()
-        let cluster = ClusterView.of(core) { affected.add($0) }
+        let cluster = ClusterView.of(core)
         let view = cluster.masters
         if let leader = view.shownLeader, cluster.leader == nil {
             // This master knows nothing about volumes, so its report would look healthy.
@@ -31,20 +30,26 @@ struct ReportRoute {
             return reply
         }
         let survey = LeaderSurvey(cluster, core)
+        let issues = HealthIssues(core: core).all(cluster, survey)
         var report = ClusterReport(
             isLeader: view.isOwn && !isForwarded,
-            troubles: disclosure.shown(HealthIssues(core: core).all(cluster, survey)).map {
+            troubles: disclosure.shown(issues).map {
                 ClusterReport.Trouble($0)
             },
             masters: MasterRow.rows(core, view, peers).map { ClusterReport.MasterEntry($0) })
         report.leader = view.shownLeader?.http
         report.topologyId = core.topologyID
         report.version = core.configuration.version
+        report.clients = disclosure.shown(
+            survey?.service.service(beside: issues) ?? ServiceCheck.withoutLeader)
         if let survey {
+            report.faults = survey.faults.all
+            report.bytesAtRisk = survey.leader.losses.bytesAtRisk
+            report.disksOutOfService = survey.faults.failedDisks
             report.add(survey.leader, peers)
             report.add(BackupHealth(core))
             report.add(survey.summary)
-            report.bucketSummary?.affected = affected.groups(survey.leader)
+            report.bucketSummary?.affected = survey.leader.losses.groups(survey.leader)
             report.survives = survey.disks?.survival
         }
         if disclosure == .withoutBuckets { report.removeBucketNames() }

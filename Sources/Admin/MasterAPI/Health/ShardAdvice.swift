@@ -29,7 +29,9 @@ struct ShardAdvice {
                 } else {
                     "Automatic repair is disabled (-repairAfterSeconds=0)."
                 }
-            let repair = advice.repair(.shardsMissing).map { " " + $0.offer("To rebuild now") }
+            let repair = advice.repair(.shardsMissing).map {
+                " " + $0.offer("If they are lost for good, rebuild now")
+            }
             let lastResort = option(.shardsMissing, Self.beyondRepair)
             return restart + timing + (repair ?? "")
                 + (repair == nil || lastResort.isEmpty ? "" : ".") + lastResort

@@ -68,10 +68,13 @@ package struct MasterMetrics: Sendable {
         BucketHealth(leader).write(to: &text)
         GatewayHealth(leader.view).write(to: &text)
         BackupHealth(core).write(to: &text)
+        guard let survey = LeaderSurvey(cluster, core) else { return }
+        let issues = HealthIssues(core: core).all(cluster, survey)
+        ServiceCheck.write(survey.service.service(beside: issues), to: &text)
         text.gauge(
             "weed_cluster_healthy", "1 if weed cluster status finds no problem, otherwise 0."
         ) {
-            $0.add(HealthIssues(core: core).all(cluster).allSatisfy { $0.effect == .note } ? 1 : 0)
+            $0.add(issues.allSatisfy { $0.effect == .note } ? 1 : 0)
         }
     }
 

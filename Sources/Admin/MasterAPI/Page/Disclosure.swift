@@ -1,3 +1,4 @@
+import AdminDocuments
 import Master
 import Pages
 
@@ -19,6 +20,15 @@ enum Disclosure {
 
     init(isAdmitted: Bool, _ core: MasterCore) {
         self = isAdmitted ? .everything : core.servesS3 ? .withoutBuckets : .withoutLog
+    }
+
+    /// Returns the verdicts as the caller may see them; their reasons name buckets.
+    func shown(_ service: ClientService) -> ClientService {
+        guard self == .withoutBuckets else { return service }
+        var service = service
+        service.gets.reasons = []
+        service.puts.reasons = []
+        return service
     }
 
     /// Returns the issues as the caller may see them; their titles and effects are public.

@@ -1,3 +1,4 @@
+import AdminDocuments
 import BucketPages
 import Cluster
 import HTTPClient
@@ -6,7 +7,7 @@ import Model
 import Pages
 import ReplicaControl
 
-/// The master's HTML status page, which shows health issues and their remedies first.
+/// The master's HTML status page, which begins with what clients meet, and with the issues.
 enum StatusPage {
     /// The prefixes that keep the query parameters of the page's tables apart, one per table.
     static let tables = ["", "s-", "c-", "m-", "j-", "a-", "r-", "u-", "b-", "g-"]
@@ -50,9 +51,17 @@ enum StatusPage {
         let view = ClusterView.of(core)
         let masters = MasterRow.rows(core, view.masters, peers)
         let survey = LeaderSurvey(view, core)
-        let issues = disclosure.shown(HealthIssues(core: core).all(view, survey))
+        let issues = HealthIssues(core: core).all(view, survey)
         let events = disclosure == .everything ? [core.events.section] : []
-        var page = frame(core, issues, verdict: "")
+        var page = frame(core, verdict: "")
+        // The causes come before their effects, and not the worst issue first.
+        let shown = disclosure.shown(issues)
+        page.healthIssues =
+            shown.filter { $0.effect != .note } + shown.filter { $0.effect == .note }
+        if survey != nil || view.masters.shownLeader == nil {
+            let service = survey?.service.service(beside: issues) ?? ServiceCheck.withoutLeader
+            describe(disclosure.shown(service), survey?.faults.all ?? [], on: &page)
+        }
         if !masters.isEmpty {
             page.facts = [
                 ("Masters up", "\(masters.count(where: \.state.isUp)) of \(masters.count)")
@@ -77,6 +86,11 @@ enum StatusPage {
         let volumes = VolumeTableRow.rows(topology)
         let health = BucketHealth(leader)
         describe(survey.summary, volumes, topology, hasS3: health.isInUse, on: &page)
+        if survey.faults.failedDisks > 0 {
+            page.facts.insert(
+                ("Disks out of service", "\(survey.faults.failedDisks)"),
+                at: min(2, page.facts.count))
+        }
         if let survival = survey.disks?.survival {
             page.summary += "<p>Data survives \(survival).</p>"
         }
@@ -131,6 +145,22 @@ enum StatusPage {
         return [Page.Section(id: "jobs", title: "Jobs", body: table)]
     }
 
+    /// Sets what clients meet, and the machines and disks that are at fault.
+    private static func describe(
+        _ service: ClientService, _ faults: [MachineFault], on page: inout Page
+    ) {
+        func list(_ lines: [String], class name: String) -> HTML {
+            let items = lines.map { line -> HTML in "<li>\(line)</li>" }
+            return items.isEmpty ? "" : #"<ul class="\#(name)">\#(items)</ul>"#
+        }
+        let isHealthy = page.healthIssues.allSatisfy { $0.effect == .note }
+        page.alarm = service.headline
+        page.lead = """
+            \(isHealthy ? "<p>\(service.headline).</p>" as HTML : "")\(list(service.reasons, class: "reasons"))\
+            \(list(faults.map(\.text).limited, class: "faults"))
+            """
+    }
+
     /// Sets the page's headline and the cluster totals.
     private static func describe(
         _ summary: ClusterSummary, _ volumes: [VolumeTableRow], _ topology: Topology,
@@ -149,6 +179,7 @@ enum StatusPage {
         let servers = summary.serversUp + summary.serversDown
         guard servers > 0 else {
             page.verdict = "This master is ready"
+            page.alarm = nil
             return
         }
         if page.healthIssues.allSatisfy({ $0.effect == .note }) {
@@ -162,7 +193,7 @@ enum StatusPage {
         // An object consists of several files, whose number would contradict the list of buckets.
         if !hasS3 { page.facts.append(("Files", HTML.number(files))) }
         page.facts += [
-            ("Stored", Quantity.size(bytes)), ("Garbage", Quantity.size(garbage)),
+            ("Stored", Quantity.size(bytes)), ("Deleted, not yet freed", Quantity.size(garbage)),
             ("Free, raw", Quantity.size(summary.freeBytes)),
         ]
         if let protection = summary.protection {
@@ -170,7 +201,15 @@ enum StatusPage {
         }
         page.facts += summary.usable.prefix(usableLimit).map { space in
             let disk = space.diskType.isEmpty ? "" : " on \(space.diskType)"
-            return ("Usable with \(space.replication)\(disk)", Quantity.size(space.bytes))
+            let copies = CopyTally.form(ofCopies: space.replication.copies).form
+            // Two settings can have the same number of copies.
+            let isUnique =
+                summary.usable.count {
+                    $0.replication.copies == space.replication.copies
+                        && $0.diskType == space.diskType
+                } == 1
+            let setting = isUnique ? copies : "\(copies) (\(space.replication))"
+            return ("Usable with \(setting)\(disk)", Quantity.size(space.bytes))
         }
         guard single > 0 else { return }
         page.summary = """
@@ -197,7 +236,7 @@ enum StatusPage {
         let servers = Table<DiskRow>.disks(address, master: master)
         let found = disks.filter { $0.isFound(by: servers.search) }
         let first = Page.Section(
-            id: "servers", title: "Volume servers and disks",
+            id: "servers", title: "Servers and disks",
             body: servers.html(found, of: disks.count))
         guard !absent.isEmpty else { return [first] }
         let table = Table<AbsentServer>.absent(address).html(absent, of: absent.count)

@@ -31,7 +31,7 @@ struct DiskRow {
     ) -> [DiskRow] {
         var places: [String: String] = [:]
         for row in leader.health.absentServers.flatMap(\.directories) {
-            places[row.url] = "\(row.dataCenter), \(row.rack)"
+            places[row.url] = Self.place(row.dataCenter, row.rack)
         }
         return disconnected.map { DiskRow(url: $0, place: places[$0] ?? "") }
             + leader.view.topology.sortedServers.flatMap {
@@ -51,7 +51,7 @@ struct DiskRow {
         let types = Set(server.maxVolumes.keys).union(server.diskSpace.keys)
         let version = peers.servers[server.link.connection] ?? "unknown"
         return (types.isEmpty ? [""] : types).sorted().map { type -> DiskRow in
-            var row = DiskRow(url: server.url, place: "\(server.dataCenter), \(server.rack)")
+            var row = DiskRow(url: server.url, place: Self.place(server.dataCenter, server.rack))
             row.publicURL = server.publicURL
             row.path = server.ownPath
             row.state = server.state(in: topology)
@@ -64,6 +64,15 @@ struct DiskRow {
             row.shardBytes = server.shardUsage(type).bytes
             return row
         }
+    }
+
+    /// Names a location by the parts that the operator has set.
+    private static func place(_ dataCenter: String, _ rack: String) -> String {
+        [
+            dataCenter == ServerNode.defaultDataCenter ? nil : dataCenter,
+            rack == ServerNode.defaultRack ? nil : rack,
+        ]
+        .compactMap(\.self).joined(separator: ", ")
     }
 
     var label: String { state?.label ?? "down" }
@@ -103,7 +112,7 @@ extension Table<DiskRow> {
                 Column("Disk type", "type", by: { $0.type }) { "\($0.type)" },
                 Column("Volumes", "volumes", number: { UInt64($0.volumes) }) { row in
                     guard row.state != nil else { return "" }
-                    var slots = Quantity.count(row.freeSlots, "free slot")
+                    var slots = "room for \(row.freeSlots) more"
                     if row.shardBytes > 0 {
                         slots += ", \(Quantity.size(row.shardBytes)) of shards"
                     }
@@ -117,7 +126,7 @@ extension Table<DiskRow> {
                 Column("Free", "free", number: { $0.space.free }) {
                     $0.space.total > 0 ? "\(Quantity.size($0.space.free))" : ""
                 },
-                Column("Garbage", "garbage", number: { $0.garbage }) {
+                Column("Deleted", "garbage", number: { $0.garbage }) {
                     $0.state == nil ? "" : "\(Quantity.size($0.garbage))"
                 },
             ])

@@ -22,7 +22,7 @@ struct ReplicationRoute {
     /// Stores the choice, for new volumes and for those that have one copy by default.
     func choose(_ parameters: Parameters) async throws(Refusal) -> ReplicationReport {
         let text = parameters["replication"]
-        guard text.count == 3, let setting = try? ReplicaPlacement(parsing: text) else {
+        guard let setting = ReplicaPlacement(threeDigits: text) else {
             throw Refusal(
                 400,
                 "\"\(text.prefix(64))\" is not a replication setting: use three digits, such as 002",

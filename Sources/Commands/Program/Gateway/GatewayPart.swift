@@ -88,7 +88,9 @@ struct GatewayPart: Sendable {
         context.metrics.add("s3") { gateway.writeMetrics(to: &$0) }
         context.metrics.watchReloads { watch.hasFailedReload }
         context.metrics.watchCertificates(of: tls)
-        let reporter = StatusReporter(link.on(loop), address: address, logger: logger) {
+        let reporter = StatusReporter(
+            link.on(loop), gateway.outcomes, address: address, logger: logger
+        ) {
             questions in
             let keys = gateway.keyRing
             var report = GatewayReport(keys, process.access.control, tls, meter)

@@ -76,6 +76,14 @@ package struct VolumeHealth: Sendable {
     /// Whether the volume is repaired only after an operator has accepted its connected replicas.
     package var mayBeStale: Bool { ReplicaEvidence(self.set).mayMembersBeStale }
 
+    /// Whether enough members can write, and reach each other, for the volume to take a change.
+    package var takesChanges: Bool {
+        let able = self.set.responsive.filter { !$0.info.isReadOnly }.map(\.server)
+        let needed = self.set.row.mode == .compatibility ? self.set.wanted : self.set.quorum
+        return self.set.hasSource
+            && able.contains { one in able.count { !$0.failsWith(one) } >= needed }
+    }
+
     package func has(_ kind: VolumeIssue.Kind) -> Bool { issues.contains { $0.kind == kind } }
 
     package func issues(in directory: DirectoryID) -> [VolumeIssue] {

@@ -109,7 +109,7 @@ package struct ReplicationPolicy<Map: ClusterMap> {
                 return "the size of volume \(id) is not known"
             }
             guard size <= Self.byteLimit - bytes else {
-                return "the cluster holds more than \(Quantity.size(Self.byteLimit))"
+                return "the cluster holds more than \(Self.byteLimit >> 20) MiB"
             }
             bytes += size
             guard hasOneCopyByDefault(set.row) else { continue }

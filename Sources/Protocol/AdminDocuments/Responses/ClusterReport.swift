@@ -166,6 +166,13 @@ package struct ClusterReport: Sendable, Codable {
     package var gatewayServers: [GatewayEntry]?
     package var freeBytes: UInt64?
     package var usable: [SpaceEntry]?
+    /// Whether gets and puts work; a master without a leader reports this too.
+    package var clients: ClientService?
+    package var faults: [MachineFault]?
+    /// The bytes that can be read, but lack a copy or a shard.
+    package var bytesAtRisk: UInt64?
+    /// The number of disks of the servers that are up which have failed, hang or are read-only.
+    package var disksOutOfService: Int?
 
     package init(isLeader: Bool, troubles: [Trouble], masters: [MasterEntry]) {
         self.isLeader = isLeader

@@ -18,6 +18,7 @@ final class CallContext {
         let memory: TransferMemory
         let failures: FailureLog
         let metrics = GatewayMetrics()
+        let outcomes = ClientOutcomes()
         let ignoredACLs: IgnoredACLs
 
         init(cache: BucketCache, images: ImageProcessor?, memory: TransferMemory, logger: Logger) {

@@ -200,9 +200,13 @@ private final class Download: BodySource {
         loop = context.cluster.loop
         memory = context.memory
         report = {
-            [shared = context.shared, request = context.call.http, signer = context.signer] in
+            [
+                shared = context.shared, request = context.call.http, signer = context.signer,
+                bucket = context.call.bucket
+            ] in
             shared.failures.note($0, of: request, by: signer, isLate: true)
             shared.metrics.count(.getObject, status: $0.status)
+            if let bucket { shared.outcomes.noteBrokenGet(from: bucket, status: $0.status) }
         }
     }
 

@@ -1,0 +1,97 @@
+import AdminDocuments
+import Allocation
+import Cluster
+import Master
+import Model
+import ReplicaControl
+
+/// Names the machines, volume servers and disks that do not do their work, each with its data at risk.
+struct MachineFaults {
+    private let topology: Topology
+    private let losses: VolumeLosses
+    /// The faults of whole machines and servers, and then those of disks.
+    private(set) var all: [MachineFault] = []
+    /// The number of disks that are out of service on servers that are up.
+    private(set) var failedDisks = 0
+
+    /// `liveMasters` are the addresses of the masters that respond.
+    init(_ leader: ClusterView.LeaderHealth, liveMasters: [String]) {
+        topology = leader.view.topology
+        losses = leader.losses
+        // Until every server has had the time to report, all would seem to be missing.
+        if !leader.health.isWarmingUp { addAbsent(leader.health.absentServers, liveMasters) }
+        for server in topology.sortedServers {
+            guard let state = state(of: server) else { continue }
+            add(state, server: server.url) { $0.url == server.url }
+        }
+        for server in topology.sortedServers where server.isUp { addDisks(of: server, leader) }
+    }
+
+    /// Returns what keeps a whole connected server from its work, as the predicate of a sentence.
+    private func state(of server: ServerNode) -> String? {
+        if server.isSilent { return "is not responding" }
+        if server.isLeaving { return "is stopping" }
+        return nil
+    }
+
+    private static func host(_ address: String) -> String { HostPort(address)?.host ?? address }
+
+    private mutating func addAbsent(_ absent: [AbsentServer], _ liveMasters: [String]) {
+        let live = Set((topology.servers.values.map(\.url) + liveMasters).map(Self.host))
+        let needed = absent.filter { !$0.isRunning && $0.members > 0 }
+        for (host, servers) in Dictionary(grouping: needed, by: { Self.host($0.url) })
+            .sorted(by: { $0.key < $1.key })
+        {
+            guard live.contains(host) else {
+                add("is disconnected", machine: host) { Self.host($0.url) == host }
+                continue
+            }
+            for server in servers {
+                add("is disconnected", server: server.url) { $0.url == server.url }
+            }
+        }
+    }
+
+    private mutating func addDisks(of server: ServerNode, _ leader: ClusterView.LeaderHealth) {
+        var states: [String: String] = [:]
+        for problem in server.condition.problems {
+            switch problem.kind {
+            case .failed: states[problem.directory] = "has failed"
+            case .unusable: states[problem.directory] = "is out of service"
+            case .unwritable where states[problem.directory] == nil:
+                states[problem.directory] =
+                    server.isLackOfSpace(problem) ? Self.full : "takes no writes"
+            default: break
+            }
+        }
+        failedDisks += states.values.count { $0 != Self.full }
+        // The server may run with a new disk in the old one's place, or without that directory.
+        let former = leader.health.absentServers.filter { $0.isRunning && $0.url == server.url }
+        for row in former.flatMap(\.directories) where states[row.path] == nil {
+            guard losses.shares[.init(url: row.url, path: row.path)] != nil else { continue }
+            states[row.path] = row.replacedAt == nil ? "is missing" : "was replaced"
+        }
+        for (path, state) in states.sorted(by: <) {
+            add(state, server: server.url, directory: path) {
+                $0.url == server.url && $0.path == path
+            }
+        }
+    }
+
+    private static let full = "is full"
+
+    private mutating func add(
+        _ state: String, machine: String? = nil, server: String? = nil, directory: String? = nil,
+        covering isCovered: (VolumeLosses.Place) -> Bool
+    ) {
+        var fault = MachineFault(
+            machine: machine ?? Self.host(server ?? ""), server: server, directory: directory,
+            state: state)
+        for (place, share) in losses.shares where isCovered(place) {
+            fault.bytesAtRisk = fault.bytesAtRisk.saturatingAdd(share.bytes)
+            fault.bytesWithOneCopy = fault.bytesWithOneCopy.saturatingAdd(share.bytesWithOneCopy)
+            fault.volumesUnavailable += share.unavailableVolumes
+        }
+        all.append(fault)
+    }
+}

@@ -1,0 +1,13 @@
+import Cluster
+import Master
+
+/// Decides whether an outage may still be a reboot, during which status advises no lasting change.
+enum ShortOutage {
+    /// The limit if automatic repair is off.
+    private static let usualLimit = Duration.seconds(900)
+
+    /// Returns whether an absence is shorter than the repair delay, for which the leader waits too.
+    static func covers(_ absence: Duration, _ view: LeaderView) -> Bool {
+        absence < (view.scheduler.settings.repairDelay ?? usualLimit)
+    }
+}

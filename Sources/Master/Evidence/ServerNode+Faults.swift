@@ -1,0 +1,24 @@
+import Cluster
+package import Model
+import ReplicaControl
+
+/// What status needs to know about a server's disks.
+extension ServerNode {
+    /// Returns whether a directory refuses writes although it has room, as a hung or read-only disk does.
+    package func isFailing(disk: UInt32) -> Bool {
+        let path = path(Int(disk))
+        guard
+            condition.problems.contains(where: { $0.kind == .unwritable && $0.directory == path }),
+            let id = facts.flatMap({ directory(disk, $0) })
+        else { return false }
+        let room = maxVolumes.keys.lazy.flatMap(diskRooms).first { $0.directory == id }
+        return room?.space.lacksAtMostSpace == false
+    }
+
+    /// Returns whether a problem is that of a disk which is only full.
+    package func isLackOfSpace(_ problem: DirectoryProblem) -> Bool {
+        guard problem.kind == .unwritable, let disk = paths.firstIndex(of: problem.directory)
+        else { return false }
+        return !isFailing(disk: UInt32(disk))
+    }
+}
