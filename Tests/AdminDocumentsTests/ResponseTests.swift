@@ -117,7 +117,7 @@ import Testing
             "clients":{"gets":{"state":"work","reasons":[],"secondsSinceSuccess":1},
             "puts":{"state":"someFail","reasons":["r"]}},
             "faults":[{"machine":"b","server":"b:2","directory":"/d","state":"is full",
-            "bytesAtRisk":2,"bytesWithOneCopy":1,"volumesUnavailable":0}],
+            "bytesAtRisk":2,"bytesWithOneCopy":1,"bytesWithoutCopy":0,"volumesUnavailable":0}],
             "bytesAtRisk":2,"disksOutOfService":0}
             """)
     }

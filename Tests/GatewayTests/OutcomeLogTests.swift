@@ -52,6 +52,20 @@ import Testing
         #expect(client.standing == ["pics 1 503"])
     }
 
+    @Test func aRequestThatHangsIsReportedUntilALaterOneSucceeds() throws {
+        var client = Client()
+        try client.meet([200, 404])
+        let start = client.now
+        let ticket = client.log.begin(expectedIn: start..<start + .seconds(3))
+        #expect(client.log.wait(at: start + .seconds(2)) == nil)
+        #expect(client.log.summary(at: start + .seconds(4)).secondsWaiting == 4)
+        var ended = client
+        ended.log.end(ticket)
+        #expect(ended.log.wait(at: start + .seconds(4)) == nil)
+        try client.meet([200])
+        #expect(client.log.wait(at: start + .seconds(4)) == nil)
+    }
+
     @Test func theMemoryIsBounded() throws {
         var client = Client()
         for number in 0...OutcomeLog.bucketLimit { try client.meet([503], in: "bucket\(number)") }

@@ -2405,7 +2405,7 @@ components:
     MachineFault:
       type: object
       description: A machine, volume server or disk that does not do its work.
-      required: [machine, state, bytesAtRisk, bytesWithOneCopy, volumesUnavailable]
+      required: [machine, state, bytesAtRisk, bytesWithOneCopy, bytesWithoutCopy, volumesUnavailable]
       properties:
         machine: {type: string, description: The host of the servers' addresses.}
         server: {type: string, description: Absent if the whole machine is concerned.}
@@ -2413,6 +2413,7 @@ components:
         state: {type: string, description: "What is wrong, in words."}
         bytesAtRisk: {type: integer, format: int64, description: The bytes that lack a copy because of this fault.}
         bytesWithOneCopy: {type: integer, format: int64, description: Those of them that have only one copy left.}
+        bytesWithoutCopy: {type: integer, format: int64, description: Those of them whose copies are all on failing disks.}
         volumesUnavailable: {type: integer, description: The volumes that have no copy elsewhere.}
 
     BucketSummary:

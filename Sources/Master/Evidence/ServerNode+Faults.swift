@@ -15,6 +15,13 @@ extension ServerNode {
         return room?.space.lacksAtMostSpace == false
     }
 
+    /// Whether a disk has failed, is absent, or refuses writes although it has room.
+    package var hasFailingDisk: Bool {
+        condition.problems.contains {
+            [.failed, .unusable].contains($0.kind) || ($0.kind == .unwritable && !isLackOfSpace($0))
+        }
+    }
+
     /// Returns whether a problem is that of a disk which is only full.
     package func isLackOfSpace(_ problem: DirectoryProblem) -> Bool {
         guard problem.kind == .unwritable, let disk = paths.firstIndex(of: problem.directory)

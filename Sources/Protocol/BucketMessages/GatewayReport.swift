@@ -49,6 +49,8 @@ package struct GatewayReport: Sendable, Codable {
         package var secondsSinceSuccess: Double?
         /// The failures that later successes have not disproved, the latest first.
         package var failures: [Failures]
+        /// The wait of the oldest overdue request, unless one that began later has succeeded.
+        package var secondsWaiting: Double?
 
         package init(secondsSinceSuccess: Double?, failures: [Failures]) {
             self.secondsSinceSuccess = secondsSinceSuccess

@@ -25,8 +25,27 @@ struct OutcomeLog {
     }
 
     private var series: [BucketName: Series] = [:]
+    /// When each request that has no response yet began, and when it is overdue, by its ticket.
+    private var open: [UInt64: Range<ContinuousClock.Instant>] = [:]
+    private var lastTicket: UInt64 = 0
     private var lastSuccess: ContinuousClock.Instant?
     private(set) var revision: UInt64 = 0
+
+    /// Notes a request that should have a response within `time`, and returns its ticket for ``end(_:)``.
+    mutating func begin(expectedIn time: Range<ContinuousClock.Instant>) -> UInt64 {
+        lastTicket &+= 1
+        open[lastTicket] = time
+        return lastTicket
+    }
+
+    mutating func end(_ ticket: UInt64) { open[ticket] = nil }
+
+    /// Returns the wait of the oldest overdue request, which shows a hang before any request fails.
+    func wait(at now: ContinuousClock.Instant) -> Duration? {
+        open.values.filter { time in
+            time.upperBound < now && lastSuccess.map { $0 < time.lowerBound } != false
+        }.map { now - $0.lowerBound }.max()
+    }
 
     /// Takes a response's status; a client's own mistake, or a missing feature, proves nothing.
     mutating func note(
@@ -70,12 +89,14 @@ struct OutcomeLog {
     func summary(at now: ContinuousClock.Instant) -> GatewayReport.Outcomes {
         let standing = series.filter { $0.value.stands && now - $0.value.last < Self.memory }
             .sorted { $0.value.last > $1.value.last }
-        return GatewayReport.Outcomes(
+        var outcomes = GatewayReport.Outcomes(
             secondsSinceSuccess: lastSuccess.map { (now - $0) / .seconds(1) },
             failures: standing.prefix(GatewayReport.listLimit).map { bucket, series in
                 GatewayReport.Failures(
                     bucket: bucket.description, count: series.count, status: series.status,
                     secondsSinceLast: (now - series.last) / .seconds(1))
             })
+        outcomes.secondsWaiting = wait(at: now).map { $0 / .seconds(1) }
+        return outcomes
     }
 }

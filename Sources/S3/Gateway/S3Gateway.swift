@@ -206,6 +206,8 @@ package final class S3Gateway: RequestHandler {
         guard let bucket = context.call.bucket.map(context.bucket) else {
             return try await BucketCalls.listAll(context)
         }
+        let ticket = shared.outcomes.begin(operation, context.call)
+        defer { shared.outcomes.end(ticket) }
         var buckets: BucketCalls { BucketCalls(context: context, bucket: bucket) }
         var listings: ListingCalls { ListingCalls(context: context, bucket: bucket) }
         var objects: ObjectCalls {

@@ -18,7 +18,7 @@ package final class StatusReporter: Sendable {
         var metricsGateway: MetricsGateway?
         var questions: [KeyQuestion] = []
         /// When the last report began, and the ``ClientOutcomes/revision`` that it had.
-        var last: (at: ContinuousClock.Instant, revision: UInt64)?
+        var last: (at: ContinuousClock.Instant, revision: [UInt64])?
     }
 
     private static let interval = Duration.seconds(5)

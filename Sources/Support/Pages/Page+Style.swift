@@ -29,7 +29,7 @@ extension Page {
         .troubles h2{margin:0;font-size:1.05rem}.troubles ul{margin:.5rem 0 .5rem 1.1rem}.remedy{margin-top:.5rem}
         code{font:.9em ui-monospace,monospace;background:var(--back);border:1px solid var(--line);border-radius:.2rem;
         padding:.1em .35em;user-select:all}
-        dl{display:grid;grid-template-columns:repeat(auto-fit,minmax(7rem,1fr));gap:1rem;margin:1.5rem 0}
+        dl{display:grid;grid-template-columns:repeat(auto-fit,minmax(9.5rem,1fr));gap:1rem;margin:1.5rem 0}
         dt{font-size:.85rem}dd{font-size:1.25rem}
         table{border-collapse:collapse;width:100%;font-size:.925rem}
         th,td{text-align:left;vertical-align:top;font-weight:400;padding:.45rem .75rem .45rem 0;
@@ -58,7 +58,8 @@ extension Page {
         #lost{position:sticky;top:0;z-index:2;background:var(--card);color:var(--bad);border:1px solid;
         padding:.5rem 1rem}
         small{display:block}strong{color:var(--bad);font-weight:600}
-        @media(max-width:48rem){#contents{flex-wrap:nowrap;overflow-x:auto}table,thead,tbody{display:block}thead tr{display:flex;flex-wrap:wrap;gap:0 1rem}
+        @media(max-width:48rem){#contents{flex-wrap:nowrap;overflow-x:auto}
+        table,thead,tbody{display:block}thead tr{display:flex;flex-wrap:wrap;gap:0 1rem}
         thead th{border:0;padding:.3rem 0}thead th:not(:has(a)){display:none}thead tr:has(a)::before{content:"Sort by";
         padding:.3rem 0}
         tbody tr{display:grid;grid-template-columns:repeat(2,minmax(0,1fr));overflow-wrap:anywhere;

@@ -60,7 +60,7 @@ struct PageTests {
             let issue = HealthIssues(core: core).all(ClusterView.of(core)).first
             #expect(issue?.reasons == ["a:1 is disconnected and holds volume 1"])
             #expect(page(core).contains("<h1>Some gets fail. Puts work. 1 problem found</h1>"))
-            #expect(page(core).contains("Disconnected servers and disks"))
+            #expect(page(core).contains("Disconnected</h2>"))
         }
         try await report(one, to: next)
         #expect(titles(next).isEmpty)

@@ -27,6 +27,13 @@ def replace_all(text: str, names: dict[str, str]) -> str:
     return re.sub("|".join(map(re.escape, sorted(names, key=len, reverse=True))), lambda match: names[match[0]], text)
 
 
+def without_overview(output: str) -> str:
+    """A status without its verdict on gets and puts and its list of machines, which only a few listings show."""
+    verdict = r"(Some g|G)ets .*\n(    .*\n)*"
+    output = re.sub(rf"\A(Cluster is healthy: .*?\.) {verdict}", r"\1\n", output)
+    return re.sub(rf"\A{verdict}\n(((Machine|Volume server|Disk) \S+ .*\.|In all, .*)\n)*\n?", "", output)
+
+
 class RecordedSection:
     """The commands under one heading. `names` maps the manual's addresses, paths and ids to the cluster's."""
 
@@ -69,8 +76,8 @@ class RecordedSection:
         output = replace_all(self.cluster.finish(process, code, says), {real: name for name, real in names.items()})
         # The tables that end every status say nothing about the problem.
         output = re.sub(r"\n+(Masters: |MASTER  ).*", "\n...\n", output, flags=re.DOTALL)
-        # The manual shows the verdict on gets and puts only where the cluster has a problem.
-        output = re.sub(r"(?m)^(Cluster is healthy: .*?\.) (Some g|G)ets .*\n(    .*\n)*", r"\1\n", output)
+        if not re.match(r" *(Some g|G)ets ", shown["output"]):
+            output = without_overview(output)
         check(IS_RECORDING or wording(output) == wording(shown["output"]),
               f"{self.heading}: `{shown['command']}` printed this; if it is right, run again with RECORD=1:\n{output}")
         return output

@@ -466,7 +466,7 @@ def jumped_clock(lab, ledger):
 @follows("raft remove")
 def dead_master(lab, ledger):
     ledger.query += "&replication=001"
-    lab.set_up(ledger, masters=3, repair_delay=10)
+    lab.set_up(ledger, masters=3, repair_delay=60)
     with ledger.traffic():
         (removed := lab.masters.pop()).kill()
         lab.follow("raft remove")

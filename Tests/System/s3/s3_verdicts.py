@@ -54,6 +54,7 @@ class Lab(GatewayCluster):
         self.join(*servers)
         self.s3 = S3(self.gateway().port)
         self.s3.put("pics"), self.s3.put("pics/a", BODY), self.healthy()
+        self.wait("the object's size in heartbeats", lambda: self.run("volume list").count(" kB") > 0)
         self.begins("Cluster is healthy: .* Gets and puts work.", code=0)
 
     def begins(self, pattern, code=1):

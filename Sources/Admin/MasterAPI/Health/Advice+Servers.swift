@@ -201,7 +201,7 @@ extension Advice {
         let lines = problems { $0.kind == .failed }
         guard !lines.isEmpty else { return nil }
         return HealthIssue(
-            .attention,
+            effectOfFailedDisk,
             lines.count == 1
                 ? "1 data directory has failed" : "\(lines.count) data directories have failed",
             reasons: lines.limited,

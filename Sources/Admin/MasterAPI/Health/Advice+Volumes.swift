@@ -173,98 +173,12 @@ extension Advice {
                     + urls.joined(separator: ", ") + (volume.obstacle.map { "; \($0)" } ?? "")
             )
         }
-        var remedy = stopped.isEmpty ? "" : "Restart \(stopped.listed(5)). "
-        if volumes.allSatisfy(\.mayBeStale) {
-            remedy += "Start all volume servers."
-        } else if let holder = view.conditions.lockHolder {
-            remedy += "Repair is paused while \(holder) holds the admin lock."
-        } else if repair(.underReplicated) == nil {
-            // No server can take a copy, so there is no repair to wait for.
-            remedy += stopped.isEmpty ? "" : "Its replicas then catch up by themselves."
-        } else if let delay = view.scheduler.settings.repairDelay {
-            remedy +=
-                "Repair starts automatically after a volume has been under-replicated for "
-                + "\(Quantity.time(delay.components.seconds))."
-        } else {
-            remedy += "Automatic repair is disabled (-repairAfterSeconds=0)."
-        }
-        let repaired = view.scheduler.running.values.filter(\.kind.isRepair)
-        if !repaired.isEmpty {
-            remedy += " Now repairing volume \(repaired.map(\.volume).sorted().listed(8))."
-        }
-        let blocked = volumes.first { commands(.underReplicated, of: $0) != [.repair] }
-        if let repair = repair(.underReplicated) {
-            remedy +=
-                " " + repair.offer("If the missing replicas are lost for good, repair now")
-                + (blocked == nil ? "" : ".")
-        }
-        if let blocked { remedy += (remedy.isEmpty ? "" : " ") + unblocking(blocked) }
+        let repair = RepairAdvice(advice: self)
         return HealthIssue(
             .atRisk, title(.underReplicated, "is", "are", "under-replicated"),
             seconds: seconds(.underReplicated),
-            reasons: Advice.reasons(reasons) + lines.limited + bytesWithTwoCopies, remedy: remedy)
-    }
-
-    /// Says how much has two copies instead of three or more, as uploads have while a server is away.
-    private var bytesWithTwoCopies: [String] {
-        let topology = view.topology
-        var bytes: UInt64 = 0
-        for entry in topology.volumes.values
-        where entry.lookup.count == 2 && topology.layouts[entry.layout].key.replication.copies > 2 {
-            bytes &+= entry.liveBytes
-        }
-        return bytes > 0 ? ["files with only two copies: \(Quantity.size(bytes))"] : []
-    }
-
-    /// Returns whether a volume waits for a disk that its running server reports as out of service.
-    private func lacksFailedDisk(_ volume: VolumeHealth) -> Bool {
-        let topology = view.topology
-        guard !topology.servers.values.contains(where: \.lacksOwnDisk) else { return true }
-        return volume.set.awaited.contains { replica in
-            guard let row = topology.catalog.directories[replica.directory] else { return false }
-            return topology.server(at: row.url)?.condition.problems.contains {
-                $0.directory == row.path && [.failed, .unusable].contains($0.kind)
-            } == true
-        }
-    }
-
-    /// Returns the remedy for an under-replicated volume that a repair cannot complete.
-    private func unblocking(_ volume: VolumeHealth) -> String {
-        let shared = remedy(.underReplicated, of: volume)
-        let ids = (shared?.named.ids ?? [volume.set.id]).listed(8)
-        let setting = volume.set.row.replication
-        let lack = "No server can take a replica of volume \(ids) as \(setting) requires."
-        // A lower setting would outlast the outage, and the disk's own issue has a better command.
-        if lacksFailedDisk(volume), !volume.mayBeStale,
-            case .setReplication? = shared?.commands.last
-        {
-            return "\(lack) Replace the disk that is out of service."
-        }
-        guard let shared else { return "\(lack) If none returns, add one." }
-        if volume.mayBeStale {
-            return
-                "These masters have not seen all replicas of volume \(ids), so the connected ones may "
-                + "be stale, and are not copied. "
-                + shared.offer("If the others are lost, go on without them")
-        }
-        guard case .setReplication = shared.commands.last else {
-            return
-                "An unlisted replica of volume \(ids) is in the way of the repair: keep or discard it first."
-        }
-        let unwritable = volume.set.leftovers.filter(\.isUnwritable).map(\.server.url)
-        guard unwritable.isEmpty else {
-            return
-                "\(lack) Make the disk of \(unwritable.listed(5)) writable again, or add a server."
-        }
-        // A reboot must not cost a volume its replication, unless clients cannot wait.
-        let absence = volume.state?.degradedSince.map { view.conditions.now - $0 } ?? .zero
-        let isAway = volume.set.awaited.contains { $0.server == nil }
-        if isWritable, isAway, ShortOutage.covers(absence, view) {
-            return "If a server is lost for good, see \"Replace a machine\" in the manual."
-        }
-        return "\(lack) \(isAway ? "If the missing one is lost for good, add" : "Add") one. "
-            + shared.offer("If you have no other, go on with the servers that are there")
-            + ". Set \(setting) again when you have more."
+            reasons: Advice.reasons(reasons) + lines.limited + repair.bytesWithTwoCopies,
+            remedy: repair.completion(of: volumes, stopped: stopped))
     }
 
     private var diverged: HealthIssue? {

@@ -31,6 +31,34 @@ struct Advice {
 
     func command(_ words: String) -> String { PrintedCommand.weed(words, master: master) }
 
+    /// The effect of a failed disk, which endangers data if copies are missing.
+    var effectOfFailedDisk: HealthIssue.Effect {
+        health.count(.lost, .onlyStale, .underReplicated, .shardsMissing, .shardsLost) > 0
+            ? .atRisk : .attention
+    }
+
+    /// Returns the sentences, each with a space at its end, that say how to bring back disconnected servers.
+    ///
+    /// The server of one disk cannot be started alone, and its machine restarts it.
+    func restart(_ urls: [String]) -> String {
+        let siblings = view.topology.servers.values.filter { $0.ownDisk != nil }.compactMap {
+            HostPort($0.url)
+        }
+        // The servers of a machine's disks have consecutive ports.
+        let span = view.topology.catalog.directories.count
+        let own = urls.filter { url in
+            guard let address = HostPort(url) else { return false }
+            return siblings.contains {
+                $0.host == address.host && abs($0.port - address.port) < span
+            }
+        }
+        let others = urls.filter { !own.contains($0) }
+        return (others.isEmpty ? "" : "Restart \(others.listed(5)). ")
+            + (own.isEmpty
+                ? ""
+                : "The machine restarts \(own.listed(5)) by itself; if that fails, its log says why. ")
+    }
+
     var remedies: Remedies<Topology> { Remedies(view.topology, view.scheduler, view.conditions) }
 
     /// Returns the job requests that resolve the volume's first issue of this kind.

@@ -77,7 +77,7 @@ struct DiskAdvice {
             "Mount the disk again, or a new, empty one in its place, and the missing copies are "
             + "restored without a command: see \"Replace a disk\" in the manual."
         return HealthIssue(
-            stopsWrites ? .unwritable : .attention,
+            stopsWrites ? .unwritable : advice.effectOfFailedDisk,
             lost.count == 1
                 ? "The disk of \(name(first)) is out of service"
                 : "\(lost.count) disks are out of service",

@@ -75,13 +75,24 @@ struct GatewayHealth {
                 && lastJoin <= (row.goneAt ?? 0)
         }
         let dead = gone.filter(isAlarming)
+        var alarm = issue(
+            .attention, Advice.count(dead.count, "S3 gateway", "is", "are") + " not responding",
+            dead)
+        if dead.allSatisfy(isAwayWithMachine) {
+            alarm.remedy = "Start the machine, and the gateway with it."
+        }
         let others = gone.filter { !isAlarming($0) }
         return [
-            issue(
-                .attention, Advice.count(dead.count, "S3 gateway", "is", "are") + " not responding",
-                dead),
+            alarm,
             issue(.note, Advice.count(others.count, "S3 gateway", "is", "are") + " gone", others),
         ]
+    }
+
+    /// Returns whether a gateway's machine has volume servers, of which none is connected.
+    private func isAwayWithMachine(_ row: Gateways.Row) -> Bool {
+        func isThere(_ url: String) -> Bool { HostPort(url)?.host == HostPort(row.address)?.host }
+        return view.topology.catalog.directories.values.contains { isThere($0.url) }
+            && !view.topology.servers.values.contains { isThere($0.url) }
     }
 
     private var failedReloads: HealthIssue {

@@ -9,8 +9,7 @@ struct GatewayOutcomes {
 
     /// The repeated failures that are going on, one line each.
     private(set) var failures: [String] = []
-    /// The other failures after which nothing has succeeded: single or old ones, and those from
-    /// before a change of the servers.
+    /// The requests that hang, and the single or older failures after which nothing has succeeded.
     private(set) var doubts: [String] = []
     private(set) var secondsSinceSuccess: Double?
     private var secondsSinceFailure: Double?
@@ -25,6 +24,9 @@ struct GatewayOutcomes {
             outcomes.secondsSinceSuccess.map { Self.bounded($0) + age }
         }.min()
         for (address, age, outcomes) in reports {
+            if let seconds = outcomes.secondsWaiting.map({ Int64(Self.bounded($0) + age) }) {
+                doubts.append("one has had no response for \(Quantity.time(seconds)) at \(address)")
+            }
             for series in outcomes.failures.prefix(GatewayReport.listLimit) {
                 add(series, seconds: Self.bounded(series.secondsSinceLast) + age, at: address)
             }
@@ -41,8 +43,11 @@ struct GatewayOutcomes {
         if series.count > 1, seconds < min(Self.presentSeconds, steadySeconds) {
             failures.append("\(series.count) have failed in \(place), the last \(time)")
             secondsSinceFailure = min(secondsSinceFailure ?? seconds, seconds)
-        } else if seconds < (secondsSinceSuccess ?? .infinity) {
-            doubts.append("the last one in \(place) failed \(time); none was tried since")
+        } else if seconds < (secondsSinceSuccess ?? .infinity),
+            seconds < max(Self.presentSeconds, steadySeconds)
+        {
+            // A change of the servers may have ended the cause, so an earlier failure counts only briefly.
+            doubts.append("the last one in \(place) failed \(time), and none has succeeded since")
         }
     }
 

@@ -155,7 +155,7 @@ struct HealthIssues {
         let others = view.raftStatus.membership.members.filter { $0.id != view.raftStatus.node }
             .map(\.address).sorted()
         var issue = HealthIssue(
-            .unwritable, "No leader: uploads fail, reads continue",
+            .unwritable, "No leader is elected",
             seconds: view.leaderlessSince?.secondsAgo, reasons: [view.raftStatus.whyNoLeader],
             remedy: "An election normally takes a few seconds. If no leader is elected, start "
                 + (others.isEmpty ? "the other masters" : others.listed(separator: " and "))

@@ -90,6 +90,7 @@ struct MachineFaults {
         for (place, share) in losses.shares where isCovered(place) {
             fault.bytesAtRisk = fault.bytesAtRisk.saturatingAdd(share.bytes)
             fault.bytesWithOneCopy = fault.bytesWithOneCopy.saturatingAdd(share.bytesWithOneCopy)
+            fault.bytesWithoutCopy = fault.bytesWithoutCopy.saturatingAdd(share.bytesWithoutCopy)
             fault.volumesUnavailable += share.unavailableVolumes
         }
         all.append(fault)

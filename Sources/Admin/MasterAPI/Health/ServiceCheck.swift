@@ -17,7 +17,9 @@ struct ServiceCheck {
 
     /// The service while the masters have no leader.
     static let withoutLeader = ClientService(
-        gets: Verdict(.unknown, reasons: ["without a leader, only known locations can be read"]),
+        gets: Verdict(
+            .unknown,
+            reasons: ["without a leader, S3 requests and first reads of a volume can fail"]),
         puts: Verdict(.fail, reasons: ["there is no leader to assign space"]))
 
     let leader: ClusterView.LeaderHealth
@@ -98,8 +100,9 @@ struct ServiceCheck {
         if let verdict = commonVerdict(puts) { return verdict }
         let frozen = frozenBuckets
         var obstacles = trialReasons
-        if !frozen.isEmpty {
-            let names = Self.subject(frozen.map(\.dataCollection))
+        let others = Set(frozen.map(\.dataCollection)).subtracting(trial.failures.map(\.collection))
+        if !others.isEmpty {
+            let names = Self.subject(Array(others))
             obstacles.append("\(names): too few replicas of the names can be written")
         }
         // The leader goes around servers that cannot reach each other, which the trial has shown.

@@ -259,7 +259,7 @@ struct ShardAdvice {
         let topology = advice.view.topology
         let urls = Set(topology.catalog.directories.values.map(\.url))
             .subtracting(topology.connectedServers.map(\.url))
-        return urls.isEmpty ? "" : "Restart \(urls.sorted().listed(5)). "
+        return advice.restart(urls.sorted())
     }
 
     private func shortage(_ set: ReplicaSet) -> String {

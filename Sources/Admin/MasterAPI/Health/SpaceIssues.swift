@@ -73,7 +73,10 @@ struct SpaceIssues {
         let reasons = topology.serversLackingPartners.map {
             "\($0.server.url) has free \(DiskTypeName.shown($0.diskType)) space"
         }
-        guard !reasons.isEmpty else { return nil }
+        // No move makes up for a disk that is out of service.
+        guard !reasons.isEmpty, !topology.servers.values.contains(where: \.hasFailingDisk) else {
+            return nil
+        }
         return HealthIssue(
             .note, "Too few servers have free space for all replicas of a new volume",
             reasons: reasons.limited,

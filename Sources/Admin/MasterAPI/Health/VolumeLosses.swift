@@ -11,6 +11,7 @@ struct VolumeLosses {
     struct Share {
         var bytes: UInt64 = 0
         var bytesWithOneCopy: UInt64 = 0
+        var bytesWithoutCopy: UInt64 = 0
         var unavailableVolumes = 0
     }
 
@@ -61,7 +62,8 @@ struct VolumeLosses {
         for place in Set(rows.map { Place(url: $0.url, path: $0.path) }) {
             var share = shares[place] ?? Share()
             share.bytes = share.bytes.saturatingAdd(bytes)
-            if sound <= 1 { share.bytesWithOneCopy = share.bytesWithOneCopy.saturatingAdd(bytes) }
+            if sound == 0 { share.bytesWithoutCopy = share.bytesWithoutCopy.saturatingAdd(bytes) }
+            if sound == 1 { share.bytesWithOneCopy = share.bytesWithOneCopy.saturatingAdd(bytes) }
             if isUnreachable { share.unavailableVolumes += 1 }
             shares[place] = share
         }

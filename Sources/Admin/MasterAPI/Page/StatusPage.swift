@@ -88,7 +88,7 @@ enum StatusPage {
         describe(survey.summary, volumes, topology, hasS3: health.isInUse, on: &page)
         if survey.faults.failedDisks > 0 {
             page.facts.insert(
-                ("Disks out of service", "\(survey.faults.failedDisks)"),
+                ("Failed disks", "\(survey.faults.failedDisks)"),
                 at: min(2, page.facts.count))
         }
         if let survival = survey.disks?.survival {
@@ -193,7 +193,7 @@ enum StatusPage {
         // An object consists of several files, whose number would contradict the list of buckets.
         if !hasS3 { page.facts.append(("Files", HTML.number(files))) }
         page.facts += [
-            ("Stored", Quantity.size(bytes)), ("Deleted, not yet freed", Quantity.size(garbage)),
+            ("Stored", Quantity.size(bytes)), ("Reclaimable", Quantity.size(garbage)),
             ("Free, raw", Quantity.size(summary.freeBytes)),
         ]
         if let protection = summary.protection {
@@ -241,7 +241,7 @@ enum StatusPage {
         guard !absent.isEmpty else { return [first] }
         let table = Table<AbsentServer>.absent(address).html(absent, of: absent.count)
         return [
-            first, Page.Section(id: "absent", title: "Disconnected servers and disks", body: table),
+            first, Page.Section(id: "absent", title: "Disconnected", body: table),
         ]
     }
 

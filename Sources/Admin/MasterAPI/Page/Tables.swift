@@ -126,7 +126,7 @@ extension Table<DiskRow> {
                 Column("Free", "free", number: { $0.space.free }) {
                     $0.space.total > 0 ? "\(Quantity.size($0.space.free))" : ""
                 },
-                Column("Deleted", "garbage", number: { $0.garbage }) {
+                Column("Reclaimable", "garbage", number: { $0.garbage }) {
                     $0.state == nil ? "" : "\(Quantity.size($0.garbage))"
                 },
             ])
@@ -156,7 +156,7 @@ extension Table<VolumeTableRow> {
                         \(Quantity.size(row.size))\(.bar(Double(row.size) / limit, garbage: garbage))
                         """
                 },
-                Column("Garbage", "garbage", number: \.garbage) {
+                Column("Reclaimable", "garbage", number: \.garbage) {
                     "\(Quantity.size($0.garbage))"
                 },
                 Column("Copies up") { row in

@@ -16,6 +16,8 @@ package struct MachineFault: Sendable, Codable {
     /// The bytes that lack a copy because of this fault, and those of them that have only one left.
     package var bytesAtRisk: UInt64 = 0
     package var bytesWithOneCopy: UInt64 = 0
+    /// Those of them that have no sound copy, because all are on failing disks.
+    package var bytesWithoutCopy: UInt64 = 0
     /// The volumes that have no copy elsewhere, so that nobody reports their size.
     package var volumesUnavailable = 0
 
@@ -26,15 +28,17 @@ package struct MachineFault: Sendable, Codable {
         self.state = state
     }
 
-    /// The fault as a sentence, such as `Machine 10.0.0.3 is disconnected: 2.0 GB have one copy left.`
+    /// The fault and the data that depends on it, as a sentence.
     package var text: String {
         let subject =
             directory.map { "Disk \($0) of \(server ?? machine)" }
             ?? server.map { "Volume server \($0)" } ?? "Machine \(machine)"
-        let protected = bytesAtRisk - min(bytesAtRisk, bytesWithOneCopy)
+        let protected =
+            bytesAtRisk - min(bytesAtRisk, bytesWithOneCopy &+ bytesWithoutCopy)
         let losses = [
             volumesUnavailable > 0
                 ? "\(Quantity.count(volumesUnavailable, "volume")) cannot be read" : nil,
+            bytesWithoutCopy > 0 ? "\(Quantity.size(bytesWithoutCopy)) have no sound copy" : nil,
             bytesWithOneCopy > 0 ? "\(Quantity.size(bytesWithOneCopy)) have one copy left" : nil,
             protected > 0 ? "\(Quantity.size(protected)) lack a copy, but have two or more" : nil,
         ].compactMap(\.self)
