@@ -1,11 +1,11 @@
 import Allocation
-package import Cluster
+import Cluster
 import Model
 import ReplicaControl
 
 /// What keeps a connected server from taking a new replica now.
 ///
-/// Placement, its fallbacks and status all ask this type, so that they agree on which servers count.
+/// Placement and its fallbacks all ask this type, so that they agree on which servers count.
 struct Hindrance {
     /// What has to happen before the server takes a replica again.
     enum Kind {
@@ -108,19 +108,4 @@ struct Candidates {
 extension ReplicaPlacement {
     /// Returns whether these servers are in the places for all replicas.
     func fits(on servers: [ServerNode]) -> Bool { fit(servers.map(\.place)) == copies }
-}
-
-extension Topology {
-    /// Returns the connected servers that a fault keeps from taking new replicas, with the reasons.
-    package func unableServers() -> [ServerKey: String] {
-        var reasons: [ServerKey: String] = [:]
-        for server in servers.values {
-            let hindrances = server.maxVolumes.keys.sorted().compactMap {
-                Hindrance(server, LayoutKey(replication: defaultReplication, diskType: $0))
-            }
-            reasons[server.key] =
-                hindrances.first { [.contact, .disk, .failure].contains($0.kind) }?.text
-        }
-        return reasons
-    }
 }

@@ -12,17 +12,7 @@ package struct ClientEvidence: Sendable {
     /// How long a refusal is remembered.
     private static let refusalMemory = Duration.seconds(300)
 
-    /// An attempt to create a volume that has failed on a server.
-    struct Creation: Sendable {
-        let server: ServerKey
-        let link: ServerLink
-        let error: String
-        let at: ContinuousClock.Instant
-    }
-
     private var refusals: [(request: RequestedLayout, at: ContinuousClock.Instant)] = []
-    /// The last attempt to create a volume, if it has failed.
-    private(set) var failedCreation: Creation?
     private var servers: (digest: Int, since: ContinuousClock.Instant)?
 
     /// Notes an assign that has found no volume.
@@ -32,14 +22,6 @@ package struct ClientEvidence: Sendable {
                 && $0.request.usesDefaultPlacement == request.usesDefaultPlacement
         }
         refusals = refusals.suffix(Self.refusalLimit - 1) + [(request, now)]
-    }
-
-    mutating func noteCreation() { failedCreation = nil }
-
-    mutating func noteFailedCreation(
-        on server: ServerKey, _ link: ServerLink, _ error: String, at now: ContinuousClock.Instant
-    ) {
-        failedCreation = Creation(server: server, link: link, error: error, at: now)
     }
 
     func refusedRequests(at now: ContinuousClock.Instant) -> [RequestedLayout] {

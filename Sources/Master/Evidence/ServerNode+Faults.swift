@@ -2,8 +2,22 @@ import Cluster
 package import Model
 import ReplicaControl
 
-/// What status needs to know about a server's disks.
+/// What status needs to know about a server's faults.
 extension ServerNode {
+    /// What keeps the server as a whole from its work, as the predicate of a sentence.
+    package var fault: String? {
+        if pings.isUnreachable, pings.firstMissAt != heartbeatCount,
+            silentSeconds < Self.silenceLimit
+        {
+            return "sends heartbeats, but the leader cannot call its port \(grpcPort)"
+        }
+        if isSilent { return "is not responding" }
+        if isLeaving { return "is stopping" }
+        if brokenLink != nil { return "cannot exchange changes with another server" }
+        let isUnexplained = creationFailure?.isRecent == true && condition.problems.isEmpty
+        return isUnexplained ? "has failed to create a volume" : nil
+    }
+
     /// Returns whether a directory refuses writes although it has room, as a hung or read-only disk does.
     package func isFailing(disk: UInt32) -> Bool {
         let path = path(Int(disk))

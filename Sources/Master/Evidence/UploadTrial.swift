@@ -11,8 +11,8 @@ import ReplicaControl
 package struct UploadTrial {
     /// The most collections with one setting that are tried; the others share the last result.
     private static let trialLimit = 32
-    /// How long a failure to create a volume counts in a cluster that has others.
-    private static let creationMemory = Duration.seconds(30)
+    /// For how many seconds a failure to create a volume counts in a cluster that has others.
+    private static let creationMemory = 30
 
     /// Why an upload gets no volume.
     package enum Obstacle: Hashable {
@@ -34,7 +34,6 @@ package struct UploadTrial {
     }
 
     private var state: MasterShared
-    private let creation: Obstacle?
     /// The number of trials for each setting, and the last one's result.
     private var results: [LayoutKey: (trials: Int, obstacle: Obstacle?)] = [:]
     /// The collections that get a volume; that of a bucket's data stands for the bucket.
@@ -44,7 +43,6 @@ package struct UploadTrial {
     package init(_ view: LeaderView, at now: ContinuousClock.Instant) {
         let topology = view.topology
         state = MasterShared(topology: topology, picks: SeededGenerator(seed: 1))
-        creation = view.evidence.failedCreation.flatMap { Self.obstacle($0, topology, now) }
         let refused = view.evidence.refusedRequests(at: now).filter { Self.counts($0, topology) }
         var seen = Set<LayoutKey>()
         for (index, request) in (refused + Self.usualRequests(topology)).enumerated()
@@ -94,18 +92,16 @@ package struct UploadTrial {
         return [first ?? RequestedLayout()]
     }
 
-    /// Returns a failed creation as an obstacle, unless it is old or its server has connected anew.
-    private static func obstacle(
-        _ creation: ClientEvidence.Creation, _ topology: Topology, _ now: ContinuousClock.Instant
-    ) -> Obstacle? {
-        guard topology.volumes.isEmpty || now - creation.at < creationMemory,
-            let server = topology.servers[creation.server],
-            server.link.connection == creation.link.connection,
-            // Placement knows of a fault that the server reports, and goes around it.
-            topology.volumes.isEmpty || (!server.isSilent && server.condition.problems.isEmpty)
-        else { return nil }
-        return .creationFails(
-            error: creation.error, advertised: server.url, callsFrom: creation.link.host)
+    /// Returns the last failure of one of these servers to create a volume, unless it is old.
+    private func failedCreation(on servers: [ServerNode]) -> Obstacle? {
+        for server in servers {
+            guard let failure = server.creationFailure,
+                state.topology.volumes.isEmpty || failure.age < Self.creationMemory
+            else { continue }
+            return .creationFails(
+                error: failure.error, advertised: server.url, callsFrom: server.link.host)
+        }
+        return nil
     }
 
     private mutating func obstacle(to request: RequestedLayout) -> Obstacle? {
@@ -135,15 +131,21 @@ package struct UploadTrial {
         while true {
             let key = state.topology.uploadLayout(for: request.layout)
             guard !hasWritableVolume(key) else { return nil }
-            // The copy takes the reservation of slots.
-            var scratch = state
-            let plan = scratch.growthPlan(for: key, request)
-            if !scratch.place(plan, count: 1, now: .now).volumes.isEmpty { return creation }
+            let plan = state.growthPlan(for: key, request)
+            let placer = VolumePlacer(topology: state.topology, plan: plan)
+            if let volume = placer.choose(1, random: &state.picks).volumes.first {
+                return failedCreation(on: volume.servers.compactMap { state.topology.servers[$0] })
+            }
             guard fallbacks.takeNext(for: &request, after: key, in: &state.topology) else { break }
         }
         let topology = state.topology
         let key = topology.layout(for: first.layout)
-        return topology.lackOfServers(for: key.replication, diskType: key.diskType)
-            .map { .tooFewServers($0) } ?? .noRoom(diskType: key.diskType)
+        if let lack = topology.lackOfServers(for: key.replication, diskType: key.diskType) {
+            return .tooFewServers(lack)
+        }
+        let failing = Candidates(topology, key).servers.filter {
+            $0.hindrance?.kind == .failure || topology.volumes.isEmpty
+        }
+        return failedCreation(on: failing.map(\.node)) ?? .noRoom(diskType: key.diskType)
     }
 }

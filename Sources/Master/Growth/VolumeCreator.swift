@@ -157,15 +157,9 @@ package struct VolumeCreator: Sendable {
             shared.topology.noteCreation(of: volume, by: job)
             // A failed job counts as a success if clients can already use the volume, because the
             // scheduler finishes the remaining work.
-            if job.state == .done || shared.topology.volumes[id] != nil {
-                shared.leader?.evidence.noteCreation()
-                return nil
-            }
+            if job.state == .done || shared.topology.volumes[id] != nil { return nil }
             let error = job.state == .stopped ? "its job was stopped" : job.error
-            guard let key = job.failedServer else { return "cannot create volume \(id): \(error)" }
-            if let link = shared.topology.servers[key]?.link {
-                shared.leader?.evidence.noteFailedCreation(on: key, link, error, at: .now)
-            }
+            guard job.failedServer != nil else { return "cannot create volume \(id): \(error)" }
             return "cannot create volume \(id) on \(error)"
         }
     }

@@ -60,6 +60,8 @@ private final class PingedServers: Sendable {
 struct PingRecord {
     /// The number of pings in a row that have failed.
     var misses = 0
+    /// The server's count of heartbeats at the first of them.
+    var firstMissAt: UInt64?
     /// Whether the server counts as silent until it answers one, whatever its heartbeats say.
     var isUnreachable = false
     /// The server's count of heartbeats when it last answered.
@@ -102,6 +104,7 @@ extension Topology {
         withServer(key) { server in
             guard !server.hasWaitingHeartbeat else { return }
             server.pings.misses += 1
+            server.pings.firstMissAt = server.pings.firstMissAt ?? server.heartbeatCount
             server.pings.isUnreachable =
                 hasOthers && (server.heartbeatCount == heartbeatCount || server.pings.misses > 1)
         }

@@ -168,10 +168,13 @@ import WireMessages
             #expect($0.topology.free("") == 16)
         }
         #expect(core.growths.isEmpty)
+        // The first round tries two volumes, and each of the two later rounds only one.
+        let usedUp = core.topology.acceptedVolumeID
+        #expect(usedUp == 4)
         // The server recovers, and with it the cluster.
         bad.state.withLock { $0.refusal = nil }
         let given = try await core.assign(assignRequest(replication: "001"))
-        #expect(given.fid.volume > 6)
+        #expect(given.fid.volume > usedUp)
     }
 
     @Test func placementThatCannotBeSaysSo() async throws {

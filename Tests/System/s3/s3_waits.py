@@ -147,7 +147,7 @@ def hung_alone(lab, _):
     s3.put("pics"), s3.put("pics/a", b"a")
     with hanging(disk):
         with within(80, "the refusal of a put"):
-            check((status := s3.send("PUT", "pics/b", b"b").status) in (503, 507), f"the put gives {status}")
+            check((status := s3.send("PUT", "pics/b", b"b").status) == 503, f"the put gives {status}")
         S3(s3.port, key=None).expect("ServiceUnavailable", "GET", "readyz")
     lab.await_ready(s3, 200)
     lab.wait("a put", lambda: s3.put("pics/b", b"b"))

@@ -21,17 +21,10 @@ struct MachineFaults {
         // Until every server has had the time to report, all would seem to be missing.
         if !leader.health.isWarmingUp { addAbsent(leader.health.absentServers, liveMasters) }
         for server in topology.sortedServers {
-            guard let state = state(of: server) else { continue }
+            guard let state = server.fault else { continue }
             add(state, server: server.url) { $0.url == server.url }
         }
         for server in topology.sortedServers where server.isUp { addDisks(of: server, leader) }
-    }
-
-    /// Returns what keeps a whole connected server from its work, as the predicate of a sentence.
-    private func state(of server: ServerNode) -> String? {
-        if server.isSilent { return "is not responding" }
-        if server.isLeaving { return "is stopping" }
-        return nil
     }
 
     private static func host(_ address: String) -> String { HostPort(address)?.host ?? address }

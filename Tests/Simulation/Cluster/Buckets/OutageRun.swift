@@ -16,7 +16,7 @@ final class OutageRun: @unchecked Sendable {
     /// For how long after a fault a change can still reach a coordinator that never answers.
     private static let detectionTime = 2 * second
     /// How long a ``PartialFault`` lasts, and for how long after its start requests may fail.
-    private static let faultTime = 45 * second
+    private static let faultTime = 35 * second
     private static let recoveryTime = 15 * second
     /// The most volume ids that failed creations may use up in one such fault.
     private static let wastedIDLimit = 4
@@ -50,14 +50,19 @@ final class OutageRun: @unchecked Sendable {
     func run() -> World {
         try? world.inDirectory { () throws(Violation) in
             try setUp()
-            let outages = Outage.allCases.shuffled(using: &world.generator)
+            let outage = world.pick(from: Outage.allCases) ?? .kill
             let faults = PartialFault.allCases.shuffled(using: &world.generator)
-            for round in 0..<2 {
+            let steps: [PartialFault?] =
+                chosenFault.map { [$0] }
+                ?? [faults[0], faults[1], nil].shuffled(using: &world.generator)
+            for fault in steps {
                 try sendRequests(for: world.pick(1...3000) * millisecond)
-                try endure(chosenFault ?? faults[round], on: world.machines[world.pick(0...2)])
-                guard chosenFault == nil else { continue }
-                try sendRequests(for: world.pick(1...3000) * millisecond)
-                try endure(outages[round], on: world.machines[world.pick(0...2)])
+                let machine = world.machines[world.pick(0...2)]
+                if let fault {
+                    try endure(fault, on: machine)
+                } else {
+                    try endure(outage, on: machine)
+                }
             }
             try world.run { running == 0 }
             try world.run(for: 30 * second)
