@@ -1,4 +1,5 @@
 import AdminDocuments
+import Allocation
 import BucketMessages
 import FoundationEssentials
 import Locks
@@ -32,7 +33,7 @@ import Testing
         let replication = ReplicaPlacement(stored: UInt8(urls.count - 1))
         let servers = urls.map { FakeServer($0) }
         for server in servers {
-            server.add(VolumeInfo(id: 1, size: 5008, replication: replication, fileCount: 1))
+            server.add(VolumeInfo(id: 1, replication: replication, size: 5008, fileCount: 1))
             try await core.report(server.report, from: server)
         }
         await settled { core.topology.catalog[1]?.members.count == urls.count }
