@@ -68,13 +68,18 @@ struct Surveyor: Sendable {
                 else { continue }
                 let server = RemoteVolumeServer(address, channels: channels)
                 group.addTask {
-                    (await server.exchangesPings(with: own, within: Self.timeout) ? id : nil, nil)
+                    let works = await server.exchangesPings(with: own, within: Self.timeout)
+                    return (works ? id : nil, nil)
                 }
             }
             for member in status.membership.members where member.id != status.node {
                 guard let address = core.configuration.master(member.address) else { continue }
-                group.addTask { (nil, await answersHTTP(address) ? nil : member.id) }
-                group.addTask { (nil, await answersRPC(address) ? nil : member.id) }
+                group.addTask {
+                    async let hasHTTP = answersHTTP(address)
+                    let hasRPC = await answersRPC(address)
+                    let works = await hasHTTP && hasRPC
+                    return (nil, works ? nil : member.id)
+                }
             }
             for await (reached, unreached) in group {
                 if let reached { survey.reached.insert(reached) }
