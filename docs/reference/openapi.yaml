@@ -2380,16 +2380,18 @@ components:
           items: {$ref: "#/components/schemas/UsableSpace"}
           description: >-
             Up to 16 settings in use, those with the most volumes first. The entries are alternatives, not parts of a sum.
-        clients:
-          type: object
-          description: Whether gets and puts work now. A master without a leader reports this too.
-          required: [gets, puts]
-          properties:
-            gets: {$ref: "#/components/schemas/ClientVerdict"}
-            puts: {$ref: "#/components/schemas/ClientVerdict"}
+        clients: {$ref: "#/components/schemas/ClientService"}
         faults: {type: array, items: {$ref: "#/components/schemas/MachineFault"}}
         bytesAtRisk: {type: integer, format: int64, description: "The bytes that can be read, but lack a copy or a shard."}
         disksOutOfService: {type: integer, description: "The disks of servers that are up which have failed, hang or are read-only."}
+
+    ClientService:
+      type: object
+      description: Whether gets and puts work now. A master without a leader reports this too.
+      required: [gets, puts]
+      properties:
+        gets: {$ref: "#/components/schemas/ClientVerdict"}
+        puts: {$ref: "#/components/schemas/ClientVerdict"}
 
     ClientVerdict:
       type: object
