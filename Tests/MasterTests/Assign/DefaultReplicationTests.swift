@@ -82,7 +82,7 @@ import Testing
         #expect(try verdict { $0.sizes = [128 << 20, 128 << 20] } == "take 002")
         #expect(
             try verdict { $0.sizes = [128 << 20, 129 << 20] }
-                == "suggest 002: the cluster holds more than \(Quantity.size(UInt64(256 << 20)))")
+                == "suggest 002: the cluster holds more than 256 MiB")
         #expect(try verdict { $0.racks = ["r", "s", "t"] } == "suggest 020: \(tooFew)")
         #expect(try verdict { $0.racks = ["r", "r", "t"] } == "suggest 011: \(tooFew)")
         #expect(try verdict { $0.centers = ["d", "d", "e"] } == "suggest 101: \(tooFew)")

@@ -85,6 +85,7 @@ extension Heartbeat {
         for (number, slots) in report.directorySlots.enumerated() {
             directorySlots[UInt32(number)] = slots
         }
+        for (number, room) in report.rooms.enumerated() { rooms[UInt32(number)] = room }
         volumes = report.volumes
         diskSpace = report.diskSpace
         level = report.level
