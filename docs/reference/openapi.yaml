@@ -2409,7 +2409,7 @@ components:
       description: A machine, volume server or disk that does not do its work.
       required: [machine, state, bytesAtRisk, bytesWithOneCopy, bytesWithoutCopy, volumesUnavailable]
       properties:
-        machine: {type: string, description: The host of the servers' addresses.}
+        machine: {type: string, description: "The servers' `-hostId`, or else the host of their addresses."}
         server: {type: string, description: Absent if the whole machine is concerned.}
         directory: {type: string, description: Present if only this disk is concerned.}
         state: {type: string, description: "What is wrong, in words."}

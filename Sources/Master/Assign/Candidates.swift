@@ -6,60 +6,60 @@ import ReplicaControl
 /// What keeps a connected server from taking a new replica now.
 ///
 /// Placement and its fallbacks all ask this type, so that they agree on which servers count.
-struct Hindrance {
-    /// What has to happen before the server takes a replica again.
-    enum Kind {
-        /// The server or its network has to recover, which is expected soon.
-        case contact
-        /// A disk has to recover, or be replaced.
-        case disk
-        /// A creation has to succeed, although the server reports nothing wrong.
-        case failure
-        /// An operator has to end a drain or a maintenance.
-        case closure
-        /// Space or a slot has to become free.
-        case room
-        /// Other creations have to end, after which the server may offer further slots.
-        case reservation
-    }
-
-    let kind: Kind
-    /// The reason, as a clause that names the server.
-    let text: String
+enum Hindrance {
+    /// The server or its network has to recover, which is expected soon.
+    case contact
+    /// A disk has to recover, or be replaced.
+    case disk
+    /// A creation has to succeed, although the server reports nothing wrong.
+    case failure
+    /// An operator has to end a drain or a maintenance.
+    case closure
+    /// Space or a slot has to become free.
+    case room
+    /// Other creations have to end, after which the server may offer further slots.
+    case reservation
 
     /// Returns `nil` if the server can take a replica of a new volume of this layout.
     init?(_ server: ServerNode, _ layout: LayoutKey) {
-        guard let (kind, text) = Self.outage(of: server, layout) ?? Self.limit(of: server, layout)
-        else { return nil }
-        self.kind = kind
-        self.text = text
-    }
-
-    private static func outage(of server: ServerNode, _ layout: LayoutKey) -> (Kind, String)? {
-        if server.isLeaving { return (.contact, "\(server.url) is stopping") }
-        if server.isSilent { return (.contact, "\(server.url) is not responding") }
-        if layout.replication.copies > 1, let link = server.brokenLink { return (.contact, link) }
-        guard let path = server.failedDisk(layout.diskType) else { return nil }
-        return (.disk, "the disk of \(path) at \(server.url) is out of service")
-    }
-
-    private static func limit(of server: ServerNode, _ layout: LayoutKey) -> (Kind, String)? {
         let type = layout.diskType
         let needsSlot = ReplicaNeeds.takesSlot(in: layout.collection)
-        let disks = server.diskRooms(type).map(\.space)
-        let hasSpace = disks.contains { $0.isOpen && (needsSlot || $0.usableBytes > 0) }
-        let isDrained = !hasSpace && !server.condition.closedDirectories.isEmpty
-        if server.condition.isInMaintenance || server.isDrained || isDrained {
-            return (.closure, server.whyFull(type))
+        let isUnlinked = layout.replication.copies > 1 && server.brokenLink != nil
+        let hasSpace = server.diskRooms(type).contains {
+            $0.space.isOpen && (needsSlot || $0.space.usableBytes > 0)
         }
-        guard hasSpace else { return (.room, server.whyFull(type)) }
-        if server.creationFailure?.isRecent == true { return (.failure, server.whyFull(type)) }
-        guard server.free(type, needsSlot: needsSlot) == 0 else { return nil }
-        let isReserved =
-            server.pending[type] != nil && server.takenSlots(type) < (server.maxVolumes[type] ?? 0)
-        return isReserved
-            ? (.reservation, "\(server.url) is creating other volumes")
-            : (.room, server.whyFull(type))
+        let isDrained =
+            server.isDrained || (!hasSpace && !server.condition.closedDirectories.isEmpty)
+        if server.isLeaving || server.isSilent || isUnlinked {
+            self = .contact
+        } else if server.failedDisk(type) != nil {
+            self = .disk
+        } else if server.condition.isInMaintenance || isDrained {
+            self = .closure
+        } else if !hasSpace {
+            self = .room
+        } else if server.creationFailure?.isRecent == true {
+            self = .failure
+        } else if server.free(type, needsSlot: needsSlot) == 0 {
+            let hasSlots = server.takenSlots(type) < (server.maxVolumes[type] ?? 0)
+            self = hasSlots && server.pending[type] != nil ? .reservation : .room
+        } else {
+            return nil
+        }
+    }
+
+    /// Returns the reason, as a clause that names the server.
+    fileprivate func text(of server: ServerNode, _ diskType: String) -> String {
+        let url = server.url
+        switch self {
+        case .contact where server.isLeaving: return "\(url) is stopping"
+        case .contact where server.isSilent: return "\(url) is not responding"
+        case .contact: return server.brokenLink ?? url
+        case .disk:
+            return "the disk of \(server.failedDisk(diskType) ?? "") at \(url) is out of service"
+        case .reservation: return "\(url) is creating other volumes"
+        case .failure, .closure, .room: return server.whyFull(diskType)
+        }
     }
 }
 
@@ -86,14 +86,16 @@ struct Candidates {
         }
     }
 
-    /// Returns the servers that nothing hinders, or only one of the `ignored` kinds.
-    func able(despite ignored: Set<Hindrance.Kind> = []) -> [ServerNode] {
-        servers.filter { $0.hindrance.map { ignored.contains($0.kind) } ?? true }.map(\.node)
+    /// Returns the servers that nothing hinders, or only one of the `ignored` hindrances.
+    func able(despite ignored: Set<Hindrance> = []) -> [ServerNode] {
+        servers.filter { $0.hindrance.map { ignored.contains($0) } ?? true }.map(\.node)
     }
 
-    /// Returns the text of the first hindrance of a kind.
-    func reason(_ kind: Hindrance.Kind) -> String? {
-        servers.first { $0.hindrance?.kind == kind }?.hindrance?.text
+    /// Describes the first server that has this hindrance.
+    func reason(_ hindrance: Hindrance) -> String? {
+        servers.first { $0.hindrance == hindrance }.map {
+            hindrance.text(of: $0.node, layout.diskType)
+        }
     }
 
     /// Returns whether a setting could be met if all servers were back and had room.

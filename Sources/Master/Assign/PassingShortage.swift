@@ -53,7 +53,7 @@ struct PassingShortage {
     /// The cause if a disk has failed, unless enough other servers work and are only full.
     private var diskCause: String? {
         let reduced = topology.allowsFewerReplicas ? layout.replication.withOneFewer : nil
-        let working = candidates.servers.count { $0.hindrance?.kind != .disk }
+        let working = candidates.servers.count { $0.hindrance != .disk }
         return working < (reduced ?? layout.replication).copies ? candidates.reason(.disk) : nil
     }
 

@@ -4,14 +4,24 @@ import ReplicaControl
 
 /// What status needs to know about a server's faults.
 extension ServerNode {
-    /// What keeps the server as a whole from its work, as the predicate of a sentence.
-    package var fault: String? {
-        if pings.isUnreachable, pings.firstMissAt != heartbeatCount,
-            silentSeconds < Self.silenceLimit
-        {
+    /// Whether heartbeats have arrived since the leader's pings began to fail.
+    private var isOnlyUnreachable: Bool {
+        pings.isUnreachable && pings.firstMissAt != heartbeatCount
+            && silentSeconds < Self.silenceLimit
+    }
+
+    /// Why a silent server counts as such, as the predicate of a sentence.
+    package var silence: String {
+        if isOnlyUnreachable {
             return "sends heartbeats, but the leader cannot call its port \(grpcPort)"
         }
-        if isSilent { return "is not responding" }
+        return silentSeconds < Self.silenceLimit
+            ? "answers no ping" : "has sent no heartbeat for \(Self.silenceLimit) s"
+    }
+
+    /// What keeps the server as a whole from its work, as the predicate of a sentence.
+    package var fault: String? {
+        if isSilent { return isOnlyUnreachable ? silence : "is not responding" }
         if isLeaving { return "is stopping" }
         if brokenLink != nil { return "cannot exchange changes with another server" }
         let isUnexplained = creationFailure?.isRecent == true && condition.problems.isEmpty

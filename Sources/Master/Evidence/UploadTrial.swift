@@ -144,7 +144,7 @@ package struct UploadTrial {
             return .tooFewServers(lack)
         }
         let failing = Candidates(topology, key).servers.filter {
-            $0.hindrance?.kind == .failure || topology.volumes.isEmpty
+            $0.hindrance == .failure || topology.volumes.isEmpty
         }
         return failedCreation(on: failing.map(\.node)) ?? .noRoom(diskType: key.diskType)
     }

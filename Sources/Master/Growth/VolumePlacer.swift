@@ -56,7 +56,7 @@ struct VolumePlacer {
         let candidates = topology.servers.values.map { server in
             let hindrance = Hindrance(server, plan.layout)
             let isTried =
-                isLastResort && hindrance?.kind == .failure
+                isLastResort && hindrance == .failure
                 && server.creationFailure?.allowsLastResort == true
             let objection = objection(to: server)
             let isAble = objection == nil && (hindrance == nil || isTried)

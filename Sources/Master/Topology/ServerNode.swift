@@ -116,6 +116,9 @@ package struct ServerNode: ProtocolPeer {
     /// Whether the heartbeats have stopped, or calls between the server and the leader fail.
     package var isSilent: Bool { silentSeconds >= ServerNode.silenceLimit || pings.isUnreachable }
 
+    /// The name of the server's machine; see ``DirectoryRow/machine``.
+    package var machine: String { hostID.isEmpty ? location.address.host : hostID }
+
     var place: Location { Location(dataCenter: dataCenter, rack: rack) }
 
     /// Whether this is a disk server whose disk is out of service.

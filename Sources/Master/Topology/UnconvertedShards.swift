@@ -175,8 +175,9 @@ extension Topology {
 
     package func directoryRows(of server: ConnectedServer) -> [DirectoryRow] {
         var rows = server.directories
-        if catalog.storesChoices, server.host != server.address.host {
-            for index in rows.indices { rows[index].hostID = server.host }
+        for index in rows.indices where catalog.storesChoices {
+            rows[index].hostID = server.host == server.address.host ? "" : server.host
+            rows[index].hasOwnServer = server.isDiskServer
         }
         guard !unconvertedServers.isEmpty, let node = servers[server.key] else { return rows }
         for (disk, ids) in node.unconvertedShards.volumesByDisk.sorted(by: { $0.key < $1.key }) {

@@ -44,6 +44,15 @@ public struct HealthIssue: Sendable, Hashable {
     /// How to fix the issue, with commands enclosed in backticks.
     public var remedy: String
     private(set) var isProminent = false
+    /// Whether the issue by itself shows that requests fail.
+    package private(set) var isEvidence = true
+
+    /// The same issue, for a cause whose effect on requests status finds out more directly.
+    package var judgedElsewhere: HealthIssue {
+        var issue = self
+        issue.isEvidence = false
+        return issue
+    }
 
     /// The same note, which a page shows as a warning because uploads fail or soon will.
     package var prominent: HealthIssue {

@@ -14,8 +14,9 @@ A cell is named FAULT-VICTIM-LAYOUT, such as `hung-leader-002`. `--only` takes p
     each001, each002    three machines with -eachDisk and three disks
     one001, one002      one such machine
 
-In every cell, no response is wrong. Changes, uploads by id and a new bucket succeed for good within 30 s at the other machines,
-and with -eachDisk at all. The fault costs few volumes, and the cluster becomes healthy by itself once it ends.
+In every cell, no response is wrong. All requests and a new bucket succeed for good within 30 s at the other machines, and at all
+with -eachDisk or a broken link. Status then reports the fault, but no failing requests. The fault costs few volumes and at most
+one election, and the cluster becomes healthy by itself once it ends.
 Each cell prints the seconds until all requests succeeded within 2 s again; the targets are 15 for puts and 5 for gets.
 
 The binary is WEED_BINARY; a debug build needs `--jobs 1`.
@@ -26,6 +27,7 @@ logs, and a list of all requests.
 import argparse
 import contextlib
 import fnmatch
+import itertools
 import json
 import random
 import shutil
@@ -42,7 +44,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 import search_path  # noqa: F401
 from cells import Fault, check, run
 from harness import base_parser, fail, find_weed, say, seeded
-from local_cluster import Node
+from local_cluster import Node, fetch
 from loop_disk import Disk, enter_private_mounts
 from masters import own_network
 from masters_links import NETWORK, Links
@@ -173,7 +175,7 @@ class Cell:
 
     def __init__(self, lab, generator):
         self.lab, self.load = lab, TimedLoad(lab.links.hosts, generator)
-        self.problems, self.figures, self.statuses = [], [], []
+        self.problems, self.figures, self.statuses, self.leaders = [], [], [], []
         self.began, self.bucket_seconds = time.monotonic(), float("inf")
 
     def expect(self, condition, problem):
@@ -202,18 +204,20 @@ class Cell:
         return float("inf")
 
     def endure(self, hosts):
-        """Waits until changes succeed steadily at `hosts`, or it is too late, and returns when that was."""
+        """Waits until requests succeed steadily at `hosts`, or it is too late, and returns when that was."""
         def is_steady():
             now = time.monotonic()
-            earlier = [request for kind in CHANGES for request in self.load.select(kind, hosts, self.began, now - PROMPT_SECONDS)]
+            earlier = [request for kind in CHANGES + READS for request in self.load.select(kind, hosts, self.began, now - PROMPT_SECONDS)]
             return all(request.ended and not (request.problem and request.began > now - STEADY_SECONDS) for request in earlier)
 
         with ThreadPoolExecutor(1) as pool:
             # The masters cannot have noticed the fault yet, so they may choose the victim for the new volumes.
             bucket = pool.submit(self.create_bucket, hosts[0], "early", self.began + RECOVERY_SECONDS)
-            time.sleep(LEAST_FAULT_SECONDS)
-            while not is_steady() and time.monotonic() < self.began + RECOVERY_SECONDS + REQUEST_SECONDS + PROMPT_SECONDS:
-                time.sleep(0.5)
+            while (age := time.monotonic() - self.began) < RECOVERY_SECONDS + REQUEST_SECONDS + PROMPT_SECONDS:
+                if age >= LEAST_FAULT_SECONDS and is_steady():
+                    break
+                self.note_leader()
+                time.sleep(1)
         self.bucket_seconds = bucket.result()
         self.expect(self.bucket_seconds <= RECOVERY_SECONDS, f"no new bucket within {RECOVERY_SECONDS} s")
         ended = time.monotonic()
@@ -227,10 +231,24 @@ class Cell:
             requests = load.select(kind, hosts, self.began, ended)
             bad = [request for request in requests if request.is_bad(REQUEST_SECONDS)]
             self.figures.append(f"{kind} {prompt:.1f}" + "!" * (prompt > TARGET_SECONDS.get(kind, prompt)) + f" ({len(bad)} failed)" * bool(bad))
-            if kind in CHANGES and load.recovery(kind, hosts, self.began, ended, REQUEST_SECONDS) > RECOVERY_SECONDS:
+            if load.recovery(kind, hosts, self.began, ended, REQUEST_SECONDS) > RECOVERY_SECONDS:
                 self.problems.append(f"{len(bad)} of {len(requests)} {kind}s have failed; the last began after {bad[-1].began - self.began:.0f} s "
                                      f"at {bad[-1].host}: {bad[-1].problem or 'too slow'}")
         self.figures.append(f"bucket {self.bucket_seconds:.1f}")
+
+    def judge_status(self, fault, first_leader):
+        """Checks the leader and its report, at a time when requests have been succeeding for a while."""
+        leader = self.lab.leader()
+        report = json.loads(fetch("GET", f"http://{leader.host}:{MASTER_PORT}/cluster/report").body)
+        self.expect(not report["healthy"], f"status is healthy during the fault {fault}")
+        self.expect(report["clients"]["puts"]["state"] != "fail", f"status says that puts fail: {report['clients']}")
+        self.expect(report["clients"]["gets"]["state"] != "fail", f"status says that gets fail: {report['clients']}")
+        self.leaders.append(leader.host)
+        changes = sum(one != other for one, other in itertools.pairwise([first_leader.host, *self.leaders]))
+        self.expect(changes <= 1, f"the leader has changed {changes} times")
+
+    def note_leader(self):
+        self.leaders += [node.host for node in self.lab.nodes if node.status(0.5).get("IsLeader")][:1]
 
     def run(self, fault, role):
         lab, load = self.lab, self.load
@@ -238,7 +256,7 @@ class Cell:
         leader = lab.leader()
         followers = [node for node in lab.nodes if node is not leader]
         victim = leader if role == "leader" else followers.pop()
-        hosts = [node.host for node in lab.nodes if node is not victim or lab.has_each_disk]
+        hosts = [node.host for node in lab.nodes if node is not victim or lab.has_each_disk or fault == "link"]
         last_id, empty = max(lab.volume_sizes()), lab.count_empty()
         ended = None
         try:
@@ -249,6 +267,7 @@ class Cell:
                     self.statuses.append(f"--- the fault hit {victim.host} at {time.strftime('%T')}, and {leader.host} was the leader")
                     ended = self.endure(hosts)
                     self.note_status("during the fault")
+                    self.judge_status(fault, leader)
                 lifted = time.monotonic()
                 lab.wait("a healthy cluster after the fault", lambda: lab.run("status"))
                 healing = time.monotonic() - lifted

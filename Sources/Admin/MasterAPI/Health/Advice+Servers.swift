@@ -80,10 +80,8 @@ extension Advice {
                 + "security.toml, and send them SIGHUP.")
     }
 
-    private var peerFailures: HealthIssue? { Self.peerFailures(in: view.topology) }
-
-    static func peerFailures(in topology: Topology) -> HealthIssue? {
-        let lines = PeerFailure.all(in: topology).map {
+    private var peerFailures: HealthIssue? {
+        let lines = PeerFailure.all(in: view.topology).map {
             "\($0.server.url) to \($0.peer.url): \($0.reason)"
         }
         guard !lines.isEmpty else { return nil }
@@ -93,7 +91,8 @@ extension Advice {
             remedy:
                 "Changes of their common volumes fail, and new files go to other volumes. Give both "
                 + "the same keys and certificates in security.toml, and check `-whiteList` and the "
-                + "network between their HTTP ports.")
+                + "network between their HTTP ports."
+        ).judgedElsewhere
     }
 
     private var duplicates: HealthIssue? {
@@ -123,9 +122,10 @@ extension Advice {
     private var silentServers: HealthIssue? {
         let urls = health.silentServers.map(\.url).sorted()
         guard !urls.isEmpty else { return nil }
+        let reasons = urls.map { "\($0) \(view.topology.server(at: $0)?.silence ?? "is silent")" }
         return HealthIssue(
             .attention, Advice.count(urls.count, "volume server", "is", "are") + " not responding",
-            reasons: urls.map { "\($0) has sent no heartbeat for 15 s" }.limited,
+            reasons: reasons.limited,
             remedy: "Check the process, its machine and the network."
                 + (isWritable ? " New files go to other servers." : ""))
     }

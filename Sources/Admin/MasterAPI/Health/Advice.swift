@@ -41,17 +41,11 @@ struct Advice {
     ///
     /// The server of one disk cannot be started alone, and its machine restarts it.
     func restart(_ urls: [String]) -> String {
-        let siblings = view.topology.servers.values.filter { $0.ownDisk != nil }.compactMap {
-            HostPort($0.url)
+        let machines = Set(view.topology.servers.values.filter { $0.ownDisk != nil }.map(\.machine))
+        let supervised = view.topology.catalog.directories.values.filter {
+            $0.hasOwnServer && machines.contains($0.machine)
         }
-        // The servers of a machine's disks have consecutive ports.
-        let span = view.topology.catalog.directories.count
-        let own = urls.filter { url in
-            guard let address = HostPort(url) else { return false }
-            return siblings.contains {
-                $0.host == address.host && abs($0.port - address.port) < span
-            }
-        }
+        let own = urls.filter(Set(supervised.map(\.url)).contains)
         let others = urls.filter { !own.contains($0) }
         return (others.isEmpty ? "" : "Restart \(others.listed(5)). ")
             + (own.isEmpty

@@ -22,25 +22,27 @@ struct MachineFaults {
         if !leader.health.isWarmingUp { addAbsent(leader.health.absentServers, liveMasters) }
         for server in topology.sortedServers {
             guard let state = server.fault else { continue }
-            add(state, server: server.url) { $0.url == server.url }
+            add(state, machine: server.machine, server: server.url) { $0.url == server.url }
         }
         for server in topology.sortedServers where server.isUp { addDisks(of: server, leader) }
     }
 
-    private static func host(_ address: String) -> String { HostPort(address)?.host ?? address }
-
     private mutating func addAbsent(_ absent: [AbsentServer], _ liveMasters: [String]) {
-        let live = Set((topology.servers.values.map(\.url) + liveMasters).map(Self.host))
+        let live = Set(
+            topology.servers.values.map(\.machine) + liveMasters.compactMap { HostPort($0)?.host })
         let needed = absent.filter { !$0.isRunning && $0.members > 0 }
-        for (host, servers) in Dictionary(grouping: needed, by: { Self.host($0.url) })
+        for (machine, servers) in Dictionary(grouping: needed, by: { $0.directories[0].machine })
             .sorted(by: { $0.key < $1.key })
         {
-            guard live.contains(host) else {
-                add("is disconnected", machine: host) { Self.host($0.url) == host }
+            guard live.contains(machine) else {
+                let urls = Set(servers.map(\.url))
+                add("is disconnected", machine: machine) { urls.contains($0.url) }
                 continue
             }
             for server in servers {
-                add("is disconnected", server: server.url) { $0.url == server.url }
+                add("is disconnected", machine: machine, server: server.url) {
+                    $0.url == server.url
+                }
             }
         }
     }
@@ -65,7 +67,7 @@ struct MachineFaults {
             states[row.path] = row.replacedAt == nil ? "is missing" : "was replaced"
         }
         for (path, state) in states.sorted(by: <) {
-            add(state, server: server.url, directory: path) {
+            add(state, machine: server.machine, server: server.url, directory: path) {
                 $0.url == server.url && $0.path == path
             }
         }
@@ -74,11 +76,11 @@ struct MachineFaults {
     private static let full = "is full"
 
     private mutating func add(
-        _ state: String, machine: String? = nil, server: String? = nil, directory: String? = nil,
+        _ state: String, machine: String, server: String? = nil, directory: String? = nil,
         covering isCovered: (VolumeLosses.Place) -> Bool
     ) {
         var fault = MachineFault(
-            machine: machine ?? Self.host(server ?? ""), server: server, directory: directory,
+            machine: machine, server: server, directory: directory,
             state: state)
         for (place, share) in losses.shares where isCovered(place) {
             fault.bytesAtRisk = fault.bytesAtRisk.saturatingAdd(share.bytes)

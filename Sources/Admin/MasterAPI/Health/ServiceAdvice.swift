@@ -89,6 +89,7 @@ struct ServiceAdvice {
         return HealthIssue(
             effect, "\(kind) fail at an S3 gateway, although no server reports a fault",
             reasons: outcomes.failures.limited,
-            remedy: "The gateway's log has the reason, after \"an S3 request has failed\".")
+            remedy: "The gateway's log has the reason, after \"an S3 request has failed\"."
+        ).judgedElsewhere
     }
 }

@@ -75,8 +75,7 @@ struct ServiceCheck {
     private func getVerdict(_ issues: [HealthIssue]) -> Verdict {
         if let verdict = commonVerdict(gets) { return verdict }
         let losses = leader.losses
-        var obstacles = issues.filter { $0.effect == .unreadable && !$0.restates(gets) }.map(
-            \.clause)
+        var obstacles = issues.filter { $0.effect == .unreadable && $0.isEvidence }.map(\.clause)
         if obstacles.isEmpty, losses.unreachableVolumes > 0 {
             let count = Advice.count(losses.unreachableVolumes, "volume", "has", "have")
             obstacles = ["\(count) no server that responds"]
@@ -106,12 +105,8 @@ struct ServiceCheck {
             let names = Self.subject(Array(others))
             obstacles.append("\(names): too few replicas of the names can be written")
         }
-        // The leader goes around servers that cannot reach each other, which the trial has shown.
-        let around = Advice.peerFailures(in: topology)
         if obstacles.isEmpty {
-            obstacles = issues.filter {
-                $0.effect == .unwritable && $0 != around && !$0.restates(puts)
-            }.map(\.clause)
+            obstacles = issues.filter { $0.effect == .unwritable && $0.isEvidence }.map(\.clause)
         }
         let open = Set(trial.served).subtracting(frozen.map(\.dataCollection))
         return verdict(
@@ -176,11 +171,6 @@ extension UploadTrial.Obstacle {
 }
 
 extension HealthIssue {
-    /// Returns whether ``ServiceAdvice`` has made the issue from these outcomes, so that it is no further evidence.
-    fileprivate func restates(_ outcomes: GatewayOutcomes) -> Bool {
-        !outcomes.failures.isEmpty && reasons == outcomes.failures.limited
-    }
-
     /// The title as a part of a sentence.
     fileprivate var clause: String { title.prefix(1).lowercased() + title.dropFirst() }
 }

@@ -19,6 +19,8 @@ package struct DirectoryRow: Sendable, Hashable {
     package var rack = ""
     /// The server's `-hostId`; empty if its address names its machine, or the format has no room for it.
     package var hostID = ""
+    /// Whether `weed server -eachDisk` runs a server for this directory alone, if the format has room to say so.
+    package var hasOwnServer = false
     /// When a leader last saw the directory, in Unix seconds; 0 while it is connected.
     package var lastSeen: UInt64 = 0
     /// When a new directory took this one's address and path, in Unix seconds.

@@ -63,6 +63,7 @@ extension DirectoryRow {
             $0.dataCenter = dataCenter
             $0.rack = rack
             $0.hostID = hostID
+            $0.isOfDiskServer = hasOwnServer
             $0.lastSeen = lastSeen
             if let replacedAt { $0.replacedAt = replacedAt }
             $0.unconvertedVolumes = unconvertedVolumes
@@ -79,6 +80,7 @@ extension DirectoryRow {
         dataCenter = message.dataCenter
         rack = message.rack
         hostID = message.hostID
+        hasOwnServer = message.isOfDiskServer
         lastSeen = message.lastSeen
         if message.hasReplacedAt { replacedAt = message.replacedAt }
         unconvertedVolumes = message.unconvertedVolumes

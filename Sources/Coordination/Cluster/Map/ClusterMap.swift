@@ -98,7 +98,7 @@ package final class ConnectedServer: ProtocolPeer, Sendable {
     /// The volumes whose replica is too damaged to be opened.
     let damagedVolumes: Set<VolumeID>
     /// Whether the server is that of one disk; see ``Model/OwnDisk``.
-    let isDiskServer: Bool
+    package let isDiskServer: Bool
 
     package init(
         key: ServerKey, id: String, address: PeerAddress, publicURL: String = "",

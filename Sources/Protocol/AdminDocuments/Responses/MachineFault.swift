@@ -5,7 +5,7 @@ package struct MachineFault: Sendable, Codable {
     /// The most faults that a text or a page lists.
     package static let listLimit = 20
 
-    /// The host of the servers' addresses.
+    /// The servers' `-hostId`, or else the host of their addresses.
     package let machine: String
     /// The volume server, unless the whole machine is concerned.
     package let server: String?

@@ -397,6 +397,7 @@ public struct Stored_Directory: WireMessage {
     private var _replacedAt: UInt64?
     public var unconvertedVolumes: [UInt32] = []
     public var hostID = ""
+    public var isOfDiskServer = false
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -414,6 +415,7 @@ public struct Stored_Directory: WireMessage {
         case 11: try reader.read(&_replacedAt)
         case 12: try reader.read(&unconvertedVolumes)
         case 13: try reader.read(&hostID)
+        case 14: try reader.read(&isOfDiskServer)
         default: reader.keep()
         }
     }
@@ -431,6 +433,7 @@ public struct Stored_Directory: WireMessage {
         writer.write(11, _replacedAt)
         writer.write(12, unconvertedVolumes)
         writer.write(13, hostID)
+        writer.write(14, isOfDiskServer)
     }
 }
 
