@@ -132,8 +132,10 @@ struct VolumeSelection {
 
     /// Returns the selected data files sorted by id, exactly one for each selected id.
     ///
-    /// `missing` builds the error for an id that is in none of the directories.
+    /// `missing` builds the error for an id that is in none of the directories. With
+    /// `allowsReplicas`, the result has every replica of a selected id.
     func dataFiles(
+        allowsReplicas: Bool = false,
         missing: (String) -> CommandFailure = { CommandFailure($0) }
     ) throws(CommandFailure) -> [VolumeOnDisk] {
         var found: [VolumeOnDisk] = []
@@ -151,23 +153,26 @@ struct VolumeSelection {
             return (collection.isEmpty ? found : named).sorted { $0.name.id < $1.name.id }
         }
         let candidates = Dictionary(grouping: found, by: \.name.id)
-        return try ids.map { id throws(CommandFailure) in
-            try choose(id, from: candidates[id] ?? [], missing: missing)
+        let chosen = try ids.map { id throws(CommandFailure) in
+            try choose(
+                id, from: candidates[id] ?? [], allowsReplicas: allowsReplicas, missing: missing)
         }
+        return chosen.flatMap(\.self)
     }
 
     private func choose(
-        _ volumeID: VolumeID, from found: [VolumeOnDisk], missing: (String) -> CommandFailure
-    ) throws(CommandFailure) -> VolumeOnDisk {
+        _ volumeID: VolumeID, from found: [VolumeOnDisk], allowsReplicas: Bool,
+        missing: (String) -> CommandFailure
+    ) throws(CommandFailure) -> [VolumeOnDisk] {
         var matches = found.filter { $0.name.collection.utf8.elementsEqual(collection.utf8) }
         if matches.isEmpty, collection.isEmpty { matches = found }
-        guard matches.count < 2 else {
+        guard (allowsReplicas ? Set(matches.map(\.name)).count : matches.count) < 2 else {
             throw CommandFailure(
                 "volume \(volumeID) exists \(matches.count) times, as "
                     + matches.map(\.dataPath).joined(separator: " and ")
                     + "; choose one with -dir or -collection")
         }
-        if let match = matches.first { return match }
+        if !matches.isEmpty { return matches }
         let file = VolumeName(collection: collection, id: volumeID)
         throw missing(
             "volume \(volumeID) is not in \(directories.joined(separator: ", ")): there is no "

@@ -141,6 +141,9 @@ package struct ReadOnlyVolume {
         }
     }
 
+    /// The append time of the newest record, in Unix nanoseconds.
+    package var lastAppend: UInt64 { state.counts.lastAppend }
+
     /// Whether damage may have destroyed records that are in no index.
     package var hasUnknownLoss: Bool { state.counts.damagedBytes > 0 }
 

@@ -40,6 +40,14 @@ package struct VolumeOnDisk {
         return ThinHeader.begins(Array(start.readableBytesView))
     }
 
+    /// Reads the replica file, whose epoch is void if it was stored after `lastAppend`.
+    package func replicaFile(lastAppend: UInt64) -> ReplicaFile? {
+        guard savedRecords == nil else { return nil }
+        let paths = VolumePaths(
+            directory: directory, indexDirectory: indexDirectory ?? directory, name: name)
+        return ReplicaFile(reading: paths, on: PosixDisk(), lastAppend: lastAppend)
+    }
+
     /// Opens the index and the data file for inspection.
     package func inspector() throws(NeedleError) -> IndexInspector {
         try IndexInspector(directory: directory, indexDirectory: indexDirectory, name: name)

@@ -7,6 +7,7 @@
     overwritten  objects whose only present version is lost return to the saved one, which no backup prunes meanwhile
     halved     neither a backup nor status takes half of a bucket for a whole one
     exported   a bucket becomes a tree of its names: from a cluster, from data directories and from a backup
+    disks      an export from several disks takes the current replicas, and refuses if a newer one may be missing
     secure     a backup, a restore and an export with TLS and tokens
     clients    restic and rclone write through two gateways, and verify what a restore brings back
 
@@ -22,6 +23,7 @@ import subprocess
 import sys
 import sysconfig
 import tarfile
+import tempfile
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -264,6 +266,41 @@ def exported(lab, random):
     check(tree(lab.base / "damaged") == plain, "a damaged object has cost others, or was saved")
 
 
+def disks(lab, _):
+    lab.start(3, flags=["-defaultReplication=002"])
+    s3 = S3(lab.gateway().port)
+    s3.put("pics")
+    for name in "changed", "deleted":
+        s3.put(f"pics/{name}", b"old")
+    fid = lab.wait("a file id", lambda: lab.ask("/dir/assign"))["fid"]
+    away, *others = lab.servers
+
+    def write(body):
+        return lab.wait("an upload", lambda: lab.request(others[0].port, f"/{fid}", "PUT", body).status == 201)
+    write(b"old")
+    lab.stop(away)
+    write(b"new")
+    for name in "changed", "added":
+        lab.wait("a put", lambda name=name: s3.expect(200, "PUT", f"pics/{name}", b"new"))
+    s3.expect(204, "DELETE", "pics/deleted")
+    for node in lab.masters + others:
+        node.kill()
+
+    def export(servers, *flags, **expected):
+        target = Path(tempfile.mkdtemp(dir=lab.base))
+        lab.offline("export", "-dir=" + ",".join(str(server.directory) for server in servers), f"-o={target}/", *flags, **expected)
+        return tree(target)
+    by_id = [f"-volumeId={fid.split(',')[0]}", "-fileNameFormat={{.Key}}"]
+    for flags, new, old in (["-bucket=pics"], {"changed": b"new", "added": b"new"}, {"changed": b"old", "deleted": b"old"}), (by_id, {fid: b"new"}, {fid: b"old"}):
+        for servers in lab.servers, lab.servers[::-1], others:
+            check(export(servers, *flags) == new, f"{flags}: the export is not current")
+        for servers in [away], [away, others[0]]:
+            check(not export(servers, *flags, code=1, says="may be out of date"), "a refused export has written files")
+        export([away], *flags, "-dryRun", code=1, says="add -force")
+        check(export([away, others[0]], *flags, "-force", says="may be out of date") == new, "a forced export takes the older replica")
+        check(export([away], *flags, "-force") == old, "a forced export lacks what the disk has")
+
+
 def secure(lab, _):
     lab.secure()
     s3 = lab.begin()
@@ -310,4 +347,4 @@ def clients(lab, _):
 
 
 if __name__ == "__main__":
-    run_scenarios("s3-backup", __doc__, [steady, objects, lost, overwritten, halved, exported, secure, clients], GatewayCluster)
+    run_scenarios("s3-backup", __doc__, [steady, objects, lost, overwritten, halved, exported, disks, secure, clients], GatewayCluster)

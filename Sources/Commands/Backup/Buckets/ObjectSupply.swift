@@ -25,18 +25,18 @@ package struct DirectoryObjects: ObjectSupply {
         let found = volumes.indices.filter {
             volumes[$0].collection == objects.bucket.namesCollection
         }
-        let ids = Set(found.map { volumes[$0].id })
-        guard ids.count == 1 else {
+        guard found.count <= 1 else {
             throw ClientFailure(
-                "expected one volume with the names of bucket \(objects.bucket), found \(ids.count): "
-                    + "give -dir all disks with \(objects.bucket.namesCollection)_*.dat and "
-                    + "\(objects.bucket.dataCollection)_*.dat, or use -master"
-            )
+                "-dir has several buckets \(objects.bucket), with their names in the volumes "
+                    + "\(found.map { volumes[$0].id }.listed()), of which the last is the newest: "
+                    + "leave out the disks of the others, or use -master")
         }
         guard found.count == 1 else {
             throw ClientFailure(
-                "-dir has \(found.count) replicas of the names of bucket \(objects.bucket), of which some may be "
-                    + "stale: leave out the directories of all but one, or use -master")
+                "expected one volume with the names of bucket \(objects.bucket), found \(found.count): "
+                    + "give -dir all disks with \(objects.bucket.namesCollection)_*.dat and "
+                    + "\(objects.bucket.dataCollection)_*.dat, or use -master"
+            )
         }
         self.objects = objects
         names = try OpenReplicas(source.replicas(found[0])).primary
@@ -49,7 +49,7 @@ package struct DirectoryObjects: ObjectSupply {
                     "volume \(id) is not in -dir, or is encoded or tiered: name all disks, or use -master or a backup"
                 )
             }
-            return try OpenReplicas(replicas).primary
+            return try ChunkReplicas(replicas)
         }
     }
 

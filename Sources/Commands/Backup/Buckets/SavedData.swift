@@ -10,11 +10,11 @@ final class SavedData {
     /// The maximum number of open volumes, each of which has a temporary index.
     private static let openLimit = 64
 
-    private let open: (VolumeID) throws -> any SavedVolume
+    private let open: (VolumeID) throws -> any ChunkSource
     /// The volumes with their failures, least recently used first.
-    private var opened: [(id: VolumeID, volume: Result<any SavedVolume, any Error>)] = []
+    private var opened: [(id: VolumeID, volume: Result<any ChunkSource, any Error>)] = []
 
-    init(open: @escaping (VolumeID) throws -> any SavedVolume) { self.open = open }
+    init(open: @escaping (VolumeID) throws -> any ChunkSource) { self.open = open }
 
     func chunk(_ id: FileID) throws -> ByteBuffer {
         guard let needle = try volume(id.volume).lastVersion(of: id.key),
@@ -23,7 +23,7 @@ final class SavedData {
         return try needle.wholeBody()
     }
 
-    private func volume(_ id: VolumeID) throws -> any SavedVolume {
+    private func volume(_ id: VolumeID) throws -> any ChunkSource {
         if let index = opened.lastIndex(where: { $0.id == id }) {
             opened.append(opened.remove(at: index))
         } else {

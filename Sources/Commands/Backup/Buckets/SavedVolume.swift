@@ -1,11 +1,15 @@
 import Model
 import Needles
 
+/// Reads the files of a volume, even deleted ones, without a server; every call blocks.
+protocol ChunkSource {
+    func lastVersion(of key: NeedleKey) throws(NeedleError) -> StoredNeedle?
+}
+
 /// A volume that is read from its files, without a server; every call blocks.
-protocol SavedVolume {
+protocol SavedVolume: ChunkSource {
     /// Visits the key of every file that is not deleted.
     func forEachKey(_ body: (NeedleKey) throws -> Void) throws
-    func lastVersion(of key: NeedleKey) throws(NeedleError) -> StoredNeedle?
     func isLive(_ key: NeedleKey) throws -> Bool
 }
 

@@ -21,31 +21,3 @@ package struct ExportReplica {
     /// Opens the replica, which may require downloading the whole volume.
     let open: () throws -> ReadOnlyVolume
 }
-
-/// Exports from local data directories.
-package final class DirectorySource: ExportSource {
-    private let chosen: [VolumeOnDisk]
-    private let locate: (VolumeID) throws -> VolumeOnDisk
-    private let chunks = ChunkVolumes()
-
-    /// Creates a source; `locate` finds any volume that holds a chunk of an exported file.
-    package init(
-        _ chosen: [VolumeOnDisk], gap: String? = nil,
-        locate: @escaping (VolumeID) throws -> VolumeOnDisk
-    ) {
-        self.chosen = chosen
-        self.gap = gap
-        self.locate = locate
-    }
-
-    package var volumes: [VolumeName] { chosen.map(\.name) }
-    package let gap: String?
-
-    package func replicas(_ index: Int) -> [ExportReplica] {
-        [ExportReplica(open: chosen[index].openReadOnly)]
-    }
-
-    package func assemble(_ manifest: ChunkManifest, of id: FileID) throws -> ExportContent {
-        try chunks.assemble(manifest) { [locate] in try locate($0).openReadOnly() }
-    }
-}

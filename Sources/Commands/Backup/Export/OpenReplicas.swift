@@ -11,7 +11,7 @@ struct OpenReplicas {
     /// are affected.
     let canHeal: Bool
     private var others: [ReadOnlyVolume] = []
-    private var unopened: ArraySlice<ExportReplica>
+    private(set) var unopened: ArraySlice<ExportReplica>
 
     /// Opens the first replica that can be read; throws if none can.
     init(_ replicas: [ExportReplica]) throws {

@@ -22,7 +22,8 @@ struct ExportCommand: Previewable {
                 The server may be running. Chunked files are reassembled; their chunks are files too, \
                 and are saved as well without -skipChunks. No stored name leads outside the target. \
                 From a damaged volume every intact file is saved, the others are \
-                listed on standard error, and the exit code is 1.
+                listed on standard error, and the exit code is 1. Give -dir all disks: the current \
+                replica of each volume is taken, and nothing is exported if a newer one may be missing.
                 """, DryRun.option { ExportCommand($0, buckets: buckets) })
     }
 
@@ -48,7 +49,7 @@ struct ExportCommand: Previewable {
     let gzip: Gzip?
     let newer: String
     let limit: Int
-    let includesDeleted, skipsChunks: Bool
+    let includesDeleted, skipsChunks, isForced: Bool
 
     init(_ flags: FlagReader, buckets: @escaping StorageCommandSet.BucketOpener) {
         self.buckets = buckets
@@ -97,6 +98,9 @@ struct ExportCommand: Previewable {
             "deleted", "In a listing, include deleted and overwritten files, and tombstones.")
         skipsChunks = flags.isOn(
             "skipChunks", "Leave out the chunks of chunked files. This reads the volumes twice.")
+        isForced = flags.commandLineOnly {
+            $0.isOn("force", "Export from -dir even if a newer replica may be on another disk.")
+        }
         selection.numbers.readArguments(flags)
     }
 
@@ -112,6 +116,7 @@ struct ExportCommand: Previewable {
             throw UsageError("pass either -master or -dir")
         }
         guard masters != nil || node == nil else { throw UsageError("-node requires -master") }
+        guard masters == nil || !isForced else { throw UsageError("-force requires -dir") }
         guard limit >= 0 else { throw UsageError("-limit must be 0 (no limit) or more") }
         if !newer.isEmpty { try LocalZone.check() }
         guard newer.isEmpty || ExportTime.parse(newer) != nil else {
@@ -152,7 +157,8 @@ struct ExportCommand: Previewable {
             nameFormat == NameFormat.standard, !includesDeleted, !skipsChunks
         else {
             throw UsageError(
-                "-bucket takes only -dir, -dir.idx, -generation, -master, -prefix, -object, -newer, -limit and -o"
+                "-bucket takes only -dir, -dir.idx, -generation, -master, -prefix, -object, "
+                    + "-newer, -limit, -force and -o"
             )
         }
     }
@@ -228,8 +234,9 @@ struct ExportCommand: Previewable {
         if let backup = try openGeneration(VolumeScope(collection: objects.bucket.dataCollection)) {
             return try backup.objects(objects)
         }
-        return try DirectoryObjects(
-            objects, in: DirectorySource(selection.dataFiles(), locate: locate))
+        let source = try DirectorySource(
+            objects.bucket, among: selection.dataFiles(), isForced: isForced, console: .terminal)
+        return try DirectoryObjects(objects, in: source)
     }
 
     private func openGeneration(_ scope: VolumeScope) throws -> GenerationSource? {
@@ -255,7 +262,8 @@ struct ExportCommand: Previewable {
 
     private func openSource() throws -> any ExportSource {
         if let records = saved.flatMap(VolumeOnDisk.init(displacedRecords:)) {
-            return DirectorySource([records], locate: locate)
+            return try DirectorySource(
+                [records], isForced: isForced, console: .terminal, locate: locate)
         }
         let scope = VolumeScope(
             ids: selection.ids, givenCollection: selection.givenCollection)
@@ -265,10 +273,10 @@ struct ExportCommand: Previewable {
             } else if let backup = try openGeneration(scope) {
                 backup
             } else {
-                DirectorySource(
-                    try selection.dataFiles().filter { scope.contains($0.name) },
-                    gap: try selection.omittedVolumes().filter { scope.contains($0.name) }.omission,
-                    locate: locate)
+                try DirectorySource(
+                    selection.dataFiles(allowsReplicas: true).filter { scope.contains($0.name) },
+                    gap: selection.omittedVolumes().filter { scope.contains($0.name) }.omission,
+                    isForced: isForced, console: .terminal, locate: locate)
             }
         if scope.collection == "" {
             Terminal.error("weed: -collection= chooses only the volumes without a collection")
@@ -288,14 +296,14 @@ struct ExportCommand: Previewable {
         return source
     }
 
-    /// Finds a volume that holds a chunk of a large file, preferring the selected collection.
-    private func locate(_ id: VolumeID) throws -> VolumeOnDisk {
+    /// Finds the replicas of a volume that holds a chunk of a large file, preferring the selected collection.
+    private func locate(_ id: VolumeID) throws -> [VolumeOnDisk] {
         var selection = selection
         selection.volumeID = id
-        if let found = try? selection.dataFiles() { return found[0] }
+        if let found = try? selection.dataFiles(allowsReplicas: true) { return found }
         selection.givenCollection = nil
-        return try selection.dataFiles { _ in
+        return try selection.dataFiles(allowsReplicas: true) { _ in
             CommandFailure("its volume is not in -dir; name all disks, or use -master")
-        }[0]
+        }
     }
 }
