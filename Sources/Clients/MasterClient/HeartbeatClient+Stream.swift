@@ -173,7 +173,9 @@ extension HeartbeatClient {
                     wasMember: responded.isSet, redirection: leader)
             }
             responded.set()
-            if let site = SiteState(words: message.site) { state.withLock { $0.site = site } }
+            if let site = SiteState(words: message.site) {
+                state.withLock { $0.site = (site, message.siteInDoubt) }
+            }
             state.withLock { $0.serverCount = Int(message.serverCount) }
             if message.acceptsDeltas { responded.acceptsDeltas.store(true, ordering: .releasing) }
             if message.resendFullVolumeList {

@@ -109,7 +109,7 @@ public final class HeartbeatClient: Sendable {
         var authorityObserver: (@Sendable (UInt64) -> Void)?
         var report: ServerReport?
         /// The role in a mirror that the leader has last named.
-        var site = SiteState()
+        var site = (state: SiteState(), isInDoubt: false)
         var serverCount = 0
         var memory: ClusterMemory
         /// Whether a task is persisting `memory`; that task also picks up later changes.
@@ -177,7 +177,7 @@ public final class HeartbeatClient: Sendable {
     /// The reason why ``membership`` is `nil`.
     public var problem: String { state.withLock { $0.problem } }
 
-    var site: SiteState { state.withLock { $0.site } }
+    var site: (state: SiteState, isInDoubt: Bool) { state.withLock { $0.site } }
 
     var serverCount: Int { state.withLock { $0.serverCount } }
 

@@ -43,7 +43,7 @@ public struct RemoteMaster: MasterPeer {
             volumeSizeLimit: membership.volumeSizeLimit, topologyID: memory.topologyID,
             masters: memory.masters.isEmpty ? [membership.master.http] : memory.masters,
             closedDirectories: membership.closedDirectories)
-        reply.site = heartbeat.site
+        (reply.site, reply.isSiteInDoubt) = heartbeat.site
         reply.serverCount = heartbeat.serverCount
         return reply
     }

@@ -76,6 +76,9 @@ final class Coordination: Sendable {
     /// is granted, a probe has succeeded, the replica has changed, or the pause before a retry ends.
     func attempt() {
         guard !change.isAbandoned else { return giveUp("has kept the change waiting too long") }
+        if change.generation == nil, host.site.holdsChanges {
+            return host.environment.after(SiteGate.holdInterval) { [self] in attempt() }
+        }
         switch nextStep() {
         case .alone:
             change.apply(isRepeated: progress.withLock { $0.isRepeated }) { [self] result in

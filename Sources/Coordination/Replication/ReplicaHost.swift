@@ -88,10 +88,18 @@ package final class ReplicaHost: Sendable {
         self.serverCount.store(serverCount, ordering: .relaxed)
     }
 
-    /// Obeys a role in a mirror from now on, unless a newer one is known; calls must not overlap.
-    package func obey(_ state: SiteState) {
-        site.obey(state) { table.withLock { Array($0.replicas.values) } }
+    /// Obeys the role in a mirror that the server has stored, which may have ended meanwhile.
+    package func resume(_ state: SiteState) { site.resume(state, environment) }
+
+    /// Obeys the leader's role in a mirror, unless a newer one is known; calls must not overlap.
+    package func obey(_ state: SiteState, isInDoubt: Bool) {
+        site.obey(state, isInDoubt: isInDoubt, environment) {
+            table.withLock { Array($0.replicas.values) }
+        }
     }
+
+    /// Whether the site's role in a mirror lets this server answer clients' reads.
+    package var servesReads: Bool { site.servesReads(at: environment.now) }
 
     /// Returns the status of a volume for a heartbeat, or `nil` if the volume was closed.
     package func status(of volume: Volume) -> ReplicaStatus? { replica(volume).map(status(_:)) }

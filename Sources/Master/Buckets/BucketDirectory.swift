@@ -15,6 +15,8 @@ struct BucketDirectory {
     let isWarmingUp: Bool
     /// The volumes that a standby only keeps, and whose buckets no longer exist for the caller.
     var withheld: [VolumeID] = []
+    /// Whether the site is fenced and may be out of date, so that it tells the caller nothing.
+    var isFenced = false
 
     private var table: BucketTable { topology.catalog.buckets }
 
@@ -40,6 +42,10 @@ struct BucketDirectory {
         throw BucketError(.unavailable, "the leader is still waiting for its volume servers")
     }
 
+    private func requireUnfenced() throws(BucketError) {
+        if isFenced { throw BucketError(.notCurrent, SiteState.fenceText) }
+    }
+
     /// Returns whether the catalog has a volume, or deliberately goes without it.
     private func isAccountedFor(_ id: VolumeID) -> Bool {
         topology.catalog.contains(id)
@@ -47,6 +53,7 @@ struct BucketDirectory {
     }
 
     func list() throws(BucketError) -> LeaderReply {
+        try requireUnfenced()
         try requireComplete()
         var reply = LeaderReply()
         reply.buckets = visible.map(\.description)
@@ -78,6 +85,7 @@ struct BucketDirectory {
 
     /// Returns a bucket's names volume, which must be `expected` unless that is 0.
     func find(_ bucket: BucketName, expected: VolumeID = 0) throws(BucketError) -> LeaderReply {
+        try requireUnfenced()
         let volumes = table[bucket]
         guard volumes.names.count <= 1 else {
             throw BucketError(
@@ -90,6 +98,10 @@ struct BucketDirectory {
         else {
             try requireComplete()
             if volumes.names.isEmpty, !volumes.data.isEmpty {
+                guard topology.catalog.site.state.role != .standby else {
+                    throw BucketError(
+                        .notCurrent, "the names of bucket \(bucket) have yet to arrive")
+                }
                 throw BucketError(.failed, Self.lackOfNames(bucket))
             }
             throw BucketError(.noBucket, "there is no bucket \(bucket)")

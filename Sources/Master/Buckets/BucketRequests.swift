@@ -50,7 +50,8 @@ struct BucketRequests {
                 return try body(
                     BucketDirectory(
                         topology: shared.topology, isWarmingUp: shared.uploadDelay != nil,
-                        withheld: withheld))
+                        withheld: withheld,
+                        isFenced: request?.isForClients == true && shared.refusesReads))
             }
         }.get()
     }

@@ -28,7 +28,7 @@ struct LeaderState {
     var task: Task<Void, Never>?
     var keys = KeyWindows()
     var adminLocks = AdminLocks()
-    let site = SiteMemory(term: .random(in: 1 ... .max))
+    let site: SiteMemory
     /// The start time and total work of each drain, for progress reports.
     var drainProgress: [DirectoryID: DrainProgress] = [:]
     var evidence = ClientEvidence()
@@ -95,8 +95,9 @@ extension MasterShared {
             term: term, scheduler: Scheduler(configuration.schedulerSettings),
             warmUp: WarmUp(
                 seconds: mayHaveVolumes ? configuration.warmUpSeconds : 0, awaited: awaited,
-                in: state.catalog,
-                now: .now))
+                in: state.catalog, now: .now),
+            site: SiteMemory(
+                term: .random(in: 1 ... .max), followsOutage: leadership.isOutage(at: .now)))
         // The needle keys reserved at the start of the Raft term are handed out only once. A leader
         // that resumes in the same Raft term reserves new ones.
         if let window = firstKeys, window.term == raftTerm { leader.keys.finishRefill(window.keys) }

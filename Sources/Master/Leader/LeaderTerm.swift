@@ -42,10 +42,14 @@ extension MasterCore {
             {
                 ended = shared.endTerm()
             }
+            shared.leadership.note(
+                hasLeader: shared.leader != nil
+                    || (raftStatus.leader != nil && !raftStatus.isLeading), at: .now)
             if shared.leader == nil, raftStatus.isServing {
                 let term = shared.beginTerm(
                     raftStatus.term, consensus.state, configuration, isSuccessor: isSuccessor)
                 shared.leader?.task = Task { await self.lead(term) }
+                shared.leadership.note(hasLeader: true, at: .now)
                 begun = term
             }
             if shared.leader != nil {

@@ -88,7 +88,7 @@ extension MasterRPC {
         while !Task.isCancelled {
             func isOutdated() -> Bool {
                 ![sent.masters, []].contains(core.masters.memberNames)
-                    || core.siteWords != sent.site
+                    || core.siteOrder != (sent.site, sent.siteInDoubt)
                     || core.serverCount != sent.serverCount
                     || core.shared.withLock { $0.topology.drainedDirectories(of: greeted.server) }
                         != Set(sent.closedDirectories)
@@ -300,8 +300,6 @@ extension MasterCore {
         return count > 2 ? UInt32(count) : 0
     }
 
-    fileprivate var siteWords: [UInt64] { shared.withLock { $0.topology.catalog.site.state }.words }
-
     /// Records that a server was sent the catalog's authority.
     ///
     /// The server must receive the authority before the leader sends it any directive.
@@ -334,7 +332,7 @@ extension MasterCore {
             $0.masters = masters.memberNames
             $0.catalogAuthority = consensus.state.catalog.authority
             $0.acceptsDeltas = true
-            $0.site = siteWords
+            ($0.site, $0.siteInDoubt) = siteOrder
             $0.serverCount = serverCount
             guard let gateway = configuration.metricsGateway else { return }
             $0.metricsAddress = gateway.url

@@ -46,7 +46,10 @@ private struct GRPCEndpoint: RPCEndpoint {
             services: [MasterRPC(core: core, peers: calls)], loops: loops, tls: .masterGRPC,
             maxRequestBytes: RPCSettings.heartbeatBytes, fast: core.fastPath,
             connectionLimit: Topology.serverLimit + RPCServer.connectionLimit, logger: core.logger)
-        let polling = Task { await core.followers.run(core, over: channels, surveyor) }
+        let polling = Task {
+            async let _ = PartnerInquiry(core: core, channels: channels).run()
+            await core.followers.run(core, over: channels, surveyor)
+        }
         return GRPCEndpoint(
             server: server, channels: channels, surveyor: surveyor, polling: polling)
     }

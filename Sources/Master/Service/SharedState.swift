@@ -14,6 +14,7 @@ struct MasterShared {
     var stateVersion: UInt64 = 0
     /// The buckets that are being created or deleted.
     var busyBuckets: Set<BucketName> = []
+    var leadership = KnownLeadership()
     /// When this master started.
     let startedAt = ContinuousClock.now
     /// Decides how far this master trusts its wall clock.

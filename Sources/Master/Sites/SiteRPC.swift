@@ -69,6 +69,9 @@ struct SiteRPC {
             return response
         }
         let keeper = try await LeaderSite(core: core).keeper()
+        // A report can end or begin a doubt, which the heartbeat streams pass on.
+        let before = core.siteOrder
+        defer { if core.siteOrder != before { core.masters.raftStatusChanged.notifyAll() } }
         do throws(StepError) {
             let overview = try await keeper.describe(
                 after: request.hasCursor ? request.cursor.decoded : nil, taking: request.report)

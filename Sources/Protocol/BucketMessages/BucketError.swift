@@ -13,6 +13,8 @@ package struct BucketError: Error, Sendable, Equatable, Codable, CustomStringCon
         case overQuota
         /// The cluster takes no changes from clients, because it is the standby of a mirror.
         case standby
+        /// The cluster may lack the bucket's latest state, which no other server or quick retry changes.
+        case notCurrent
         /// The record is not the one that the change expected.
         case conflict
         /// The bucket takes no changes, because its deletion has begun.
@@ -34,7 +36,9 @@ package struct BucketError: Error, Sendable, Equatable, Codable, CustomStringCon
     }
 
     /// Whether an outage or a race is the cause, so that the same request may succeed later.
-    package var isTemporary: Bool { [.unavailable, .unknown, .conflict, .sealed].contains(kind) }
+    package var isTemporary: Bool {
+        [.unavailable, .unknown, .conflict, .sealed, .notCurrent].contains(kind)
+    }
 
     /// Returns whether a failed request may have changed a name, or may still do so.
     package static func mayHaveChangedName(_ error: any Error) -> Bool {

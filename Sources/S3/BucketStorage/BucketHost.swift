@@ -72,6 +72,7 @@ package final class BucketHost: Sendable {
 
     /// Returns the request's volume, and whether its lease or descriptor still has to be confirmed.
     private func admit(_ request: HostRequest) throws -> (volume: Volume, mustWait: Bool) {
+        guard replicas.servesReads else { throw BucketError(.notCurrent, SiteState.fenceText) }
         guard let volume = environment.volume(request.volume), volume.kind.bucket == request.bucket,
             volume.kind.holdsNames == request.operation.isForNames
         else { throw BucketError(.unavailable, "volume \(request.volume) is not open here") }
@@ -181,7 +182,15 @@ package final class BucketHost: Sendable {
     private func apply(_ change: BucketChange, to volume: Volume, _ submit: Submit) async throws {
         assert(change.isConditional == volume.kind.holdsNames, "no record changes unconditionally")
         if let reason = replicas.site.obeyed.refusal() { throw BucketError(.standby, reason) }
-        try change.judge(await submit(change, volume))
+        do throws(BucketError) {
+            try change.judge(await submit(change, volume))
+        } catch {
+            // A change that a restarted primary has held can end at a fence, which is no full disk.
+            guard error.kind == .full, let reason = replicas.site.obeyed.refusal() else {
+                throw error
+            }
+            throw BucketError(.standby, reason)
+        }
     }
 
     // MARK: Names
@@ -224,6 +233,8 @@ package final class BucketHost: Sendable {
                 try await environment.run(in: volume, { try volume.largestKey(below: 1 << 63) }) > 1
             else { return }
             throw BucketError(.nameTaken, "collection \(volume.collection) has ordinary files")
+        case _ where replicas.site.obeyed.role == .standby:
+            throw BucketError(.notCurrent, "bucket \(request.bucket) has yet to arrive")
         default:
             throw BucketError(
                 .failed,

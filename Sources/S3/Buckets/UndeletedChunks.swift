@@ -86,7 +86,8 @@ package final class UndeletedChunks: Sendable {
                 let handle = BucketHandle(bucket.name, id: bucket.id, environment, cache)
                 try await SweepRecord.add(undeleted: count, withdrawing: withdrawn, to: handle)
             } catch {
-                guard ![.noBucket, .standby].contains((error as? BucketError)?.kind) else {
+                guard ![.noBucket, .standby, .notCurrent].contains((error as? BucketError)?.kind)
+                else {
                     continue
                 }
                 update(bucket) { counts in

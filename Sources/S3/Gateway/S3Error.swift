@@ -81,7 +81,7 @@ struct S3Error: Error, Equatable {
         }
         let code: S3ErrorCode =
             switch error.kind {
-            case .unavailable, .unknown, .conflict, .sealed: .serviceUnavailable
+            case .unavailable, .unknown, .conflict, .sealed, .notCurrent: .serviceUnavailable
             case .failed: .internalError
             case .full: .insufficientStorage
             case .overQuota: .quotaExceeded
@@ -114,6 +114,7 @@ struct S3Error: Error, Equatable {
         case .failed: "the storage has failed to serve the request"
         case .full: "the disks have no room for this change"
         case .standby: "this site takes no changes, because it is a mirror's standby or is fenced"
+        case .notCurrent: "this cluster may not have the bucket's latest state"
         case .oldServer: "the cluster's upgrade is unfinished"
         case .overQuota, .noBucket, .bucketNotEmpty, .nameTaken, .tooManyBuckets, .noObject,
             .tooSlow, .tooLarge, .noUpload, .invalidPart, .smallPart:

@@ -151,7 +151,8 @@ package struct Upkeep: Sendable {
             try Task.checkCancellation()
             try await step()
         } catch {
-            guard !Task.isCancelled, ![.standby, .noBucket].contains((error as? BucketError)?.kind)
+            guard !Task.isCancelled,
+                ![.standby, .notCurrent, .noBucket].contains((error as? BucketError)?.kind)
             else { return }
             logger.warning("bucket \(name) was not \(verb): \(error)")
         }

@@ -4,6 +4,7 @@ import HTTPServer
 import Model
 import Needles
 import ReplicaControl
+import Replication
 
 /// Routes the requests on a volume server's main port.
 struct VolumeRoutes: RequestHandler {
@@ -157,6 +158,9 @@ extension VolumeService {
             return respondEmpty(exchange, to: request, 307) { $0.add("Location", clean) }
         }
         guard authorize(.read, request, exchange, for: .readingBesideFiles) else { return }
+        guard reads.replicas.servesReads else {
+            return respond(exchange, to: request, 503, error: SiteState.fenceText)
+        }
         counters.count(counters.reads)
         if name == nil, ReadPath.serveDirectly(request, exchange, fileID: id, context: reads) {
             return

@@ -258,7 +258,7 @@ extension VolumeService {
                 requests: totals.requests, errors: totals.errors, latencies: totals.latency.counts)
             let reply = try await master.report(report)
             take(reply)
-            await sites.take(reply.site)
+            await sites.take(reply.site, isInDoubt: reply.isSiteInDoubt)
             logger.flushRepeats()
             // The leader may send work at once, which must not rely on an unchecked clock for long.
             if clockWatch.claimFirstComparison() { Task { await compareClocks() } }

@@ -23,14 +23,14 @@ package final class SiteService: Sendable {
         intake = CopyIntake(path.replicas) { copy, volume in
             await path.submit(Mutation(copy, in: volume.id), to: volume)
         }
-        host.obey(configuration.site)
+        host.resume(configuration.site)
         host.site.noteStored(configuration.site)
     }
 
     /// Obeys and stores the role in a heartbeat's response; after a failure, the next response
     /// tries again.
-    func take(_ state: SiteState) async {
-        host.obey(state)
+    func take(_ state: SiteState, isInDoubt: Bool) async {
+        host.obey(state, isInDoubt: isInDoubt)
         let newest = host.site.obeyed
         guard newest != host.site.stored,
             (try? await directories.shared.run({ self.store(newest) })) == true

@@ -26,6 +26,7 @@ final class Connection: @unchecked Sendable {
     struct Response: Equatable {
         let authority: UInt64
         let site: SiteState
+        let isSiteInDoubt: Bool
         let drainedDirectories: Set<String>
         let serverCount: Int
     }
@@ -192,6 +193,7 @@ final class Connection: @unchecked Sendable {
         else { return }
         let response = Response(
             authority: leader.catalog.authority, site: leader.catalog.site.state,
+            isSiteInDoubt: world.site?.isInDoubt(under: leader) ?? false,
             drainedDirectories: leader.topology.drainedDirectories(of: id),
             serverCount: world.buckets == nil ? 0 : leader.catalog.serverCount)
         guard dueResponse != nil || response != lastResponse else { return }

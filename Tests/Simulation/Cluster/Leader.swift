@@ -23,7 +23,8 @@ final class Leader: ClusterEnvironment, @unchecked Sendable {
     var scheduler: Scheduler
     private(set) var topology: Topology
     var lockHolder: String?
-    private(set) lazy var siteMemory = SiteMemory(term: world.generator.next())
+    private(set) lazy var siteMemory = SiteMemory(
+        term: world.generator.next(), followsOutage: world.site?.followsOutage(self) ?? false)
     /// What a script has added to the scheduler's clock, to reach a long timeout.
     var skippedTime = Duration.zero
     /// How far a script has set the wall clock ahead, which the master does not trust.

@@ -126,7 +126,10 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
     }
 
     func start() {
-        if world.site != nil { obey(machine.storedSite) }
+        if world.site != nil {
+            host.resume(machine.storedSite)
+            host.site.noteStored(machine.storedSite)
+        }
         if world.hasErasure { openShards() }
         for directory in machine.directories {
             for name in (try? machine.disk.list(directory.path)) ?? [] {
@@ -330,7 +333,7 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
     }
 
     func follow(_ response: Connection.Response) {
-        obey(response.site)
+        obey(response.site, isInDoubt: response.isSiteInDoubt)
         let authority = response.authority
         host.follow(authority == 0 ? .withoutCatalog : .catalog(authority: authority))
         host.follow(serverCount: response.serverCount)
@@ -338,9 +341,10 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
         statusChanged()
     }
 
-    private func obey(_ site: SiteState) {
-        guard site.isNewer(than: host.site.obeyed) else { return }
-        host.obey(site)
+    private func obey(_ site: SiteState, isInDoubt: Bool) {
+        let isNew = site.isNewer(than: host.site.obeyed)
+        host.obey(site, isInDoubt: isInDoubt)
+        guard isNew else { return }
         after(diskTime) { [self] in
             machine.storedSite = host.site.obeyed
             host.site.noteStored(machine.storedSite)

@@ -4,6 +4,8 @@
     standby    a standby serves reads, refuses changes, and protects names as a primary would
     recreated  a bucket is deleted and created again, while the standby still keeps the first
     takeover   a forced takeover and the way back, by the printed commands alone
+    returned   a former primary that boots without a mirror process fences itself, and serves nothing
+    unsure     a restarted primary holds changes briefly, and is not healthy, until it hears of the other site
     rewound    a former standby undoes an overwrite on request
     rivals     both sites have created a bucket of one name
     refill     the primary loses its only disk, and takes its bucket from the standby
@@ -113,14 +115,17 @@ def standby(lab, random):
         reply = reader.expect("AccessDenied", method, path, b"x" * (path == "pics/new"), query=query)
         check(b"standby" in reply.body, f"{method} {path} is refused with {reply.body}")
 
-    # A mark holds back the chunks, while the names go on arriving.
+    # A mark holds back the chunks, and with them their name, but neither deletes nor settings.
     data = b.volumes("s3_")
     b.run("volume mark -readonly", *data)
     objects |= store(primary, "pics", {"small/one": b"newer"})
-    lab.wait("the name without its data", lambda: reader.send("GET", "pics/small/one").status == 500)
-    b.run("volume mark -writable", *data)
     primary.expect(204, "DELETE", "pics/empty")
     del objects["empty"]
+    primary.expect(204, "PUT", "pics", POLICY % b"small", {"policy": ""})
+    lab.wait("the delete", lambda: reader.expect("NoSuchKey", "GET", "pics/empty"))
+    lab.wait("the setting", lambda: reader.expect(200, "GET", "pics", query={"policy": ""}))
+    check(reader.get("pics/small/one") == b"one", "a name has overtaken its data")
+    b.run("volume mark -writable", *data)
     lab.await_sync(b)
     holds(reader, "pics", objects)
 
@@ -155,18 +160,29 @@ def takeover(lab, random):
     lab.await_sync(b)
     check(new.expect(200, "GET", "pics/kept", query={"tagging": ""}).all("TagSet", "Tag", "Value") == ["shop"], "the standby lacks the tags")
 
-    # First only the chunks arrive, with the deletes of those that an overwrite has replaced, and then only the names of another bucket.
+    # The standby will get an earlier copy of one bucket's chunks back. Of the other, only the chunks arrive, with the deletes of those
+    # that an overwrite has replaced.
     old.put("docs")
     docs = store(old, "docs", {"first": b"first"})
     lab.await_sync(b)
-    marked = b.volumes("s3names_pics") + b.volumes("s3_docs")
+    server, = b.servers
+    server.terminate()
+    earlier = {path: path.read_bytes() for path in server.directory.glob("s3_docs_*") if path.is_file()}
+    server.start(), b.await_servers()
+    docs |= store(old, "docs", {"dataless": random.randbytes(3 << 20)})
+    lab.await_sync(b)
+    marked = b.volumes("s3names_pics")
     b.run("volume mark -readonly", *marked)
     objects |= store(old, "pics", {"overwritten": b"within the lag"})
-    docs |= store(old, "docs", {"dataless": random.randbytes(3 << 20)})
-    lab.wait("the name", lambda: "dataless" in new.names("docs"))
     lab.wait("the delete of the old chunks", lambda: "would be restored" in b.run("bucket check -dryRun pics", code=None))
     lab.process.kill()
     b.run("volume mark -writable", *marked)
+    server.terminate()
+    for path in server.directory.glob("s3_docs_*"):
+        path.unlink()
+    for path, content in earlier.items():
+        path.write_bytes(content)
+    server.start(), b.await_servers()
 
     old.expect(200, "POST", "pics/parts", completion, query=query)
     objects["parts"] = b"".join(parts)
@@ -210,6 +226,51 @@ def takeover(lab, random):
     lab.await_sync(a)
     for s3 in new, old:
         holds(s3, "pics", objects), holds(s3, "docs", docs), holds(s3, "fresh", fresh)
+
+
+def returned(lab, _):
+    a, b = lab.a, lab.b
+    old, new = lab.begin()
+    store(old, "pics", {"public/one": b"old"})
+    old.expect(204, "PUT", "pics", POLICY % b"public", {"policy": ""})
+    fid, server = lab.wait("a file id", lambda: a.ask("/dir/assign"))["fid"], a.servers[0]
+    check(a.request(server.port, f"/{fid}", "PUT", b"old").status == 201, "the upload has failed")
+    lab.await_sync(b)
+    for node in [lab.process, *a.masters, server]:
+        node.kill()
+    b.run("mirror promote -force -yes")
+    new.expect(204, "DELETE", "pics/public/one"), new.put("later")
+    for node in a.masters + a.servers:
+        node.start()
+    answer = lab.wait("an answer", lambda: a.request(server.port, f"/{fid}", "PUT", b"new"))
+    check(answer.status >= 400 and a.state()["role"] == "fenced", f"the former primary gives {answer.status} as {a.state()['role']}")
+    check(a.request(server.port, f"/{fid}").status == 503, "the fenced site serves a file")
+    S3(old.port, key=None).expect("ServiceUnavailable", "GET", "pics/public/one")
+    for path in "pics/public/one", "pics", "later", "":
+        old.expect("ServiceUnavailable", "GET", path)
+    a.masters[0].kill(), server.kill(), server.start()
+    check(lab.wait("an answer", lambda: a.request(server.port, f"/{fid}")).status == 503, "the fence has not outlasted a restart")
+    a.masters[0].start(), a.await_servers()
+    lab.start_process()
+    lab.come_back()
+    old.expect("NoSuchKey", "GET", "pics/public/one")
+    check(a.request(server.port, f"/{fid}").body == b"old", "the standby does not serve its file")
+
+
+def unsure(lab, _):
+    a, b = lab.a, lab.b
+    primary, _ = lab.begin()
+    store(primary, "pics", {"one": b"one"}), lab.await_sync(b)
+    for node in [lab.process, *a.masters, *a.servers, *b.masters]:
+        node.kill()
+    for node in a.masters + a.servers:
+        node.start()
+    lab.wait("the doubt", lambda: a.run("status", code=1, says="whether it is still the primary"))
+    a.run("mirror status", code=1)
+    holds(primary, "pics", {"one": b"one"})
+    store(primary, "pics", {"two": b"two"})
+    b.masters[0].start()
+    lab.wait("the answer", lambda: "still the primary" not in a.run("status", code=None))
 
 
 def rewound(lab, _):
@@ -278,7 +339,8 @@ def reuse_keys(lab, random):
     lab.await_sync(lab.b)
     restart(lambda directory, snapshot: (shutil.rmtree(directory), snapshot.rename(directory)))
     kept |= store(primary, "pics", {f"later{number}": random.randbytes(1000) for number in range(3)})
-    lab.wait("the later names", lambda: "later2" in reader.names("pics") and len(lab.b.state()["disputedVolumes"]) == 2)
+    lab.wait("the disputes", lambda: len(lab.b.state()["disputedVolumes"]) == 2)
+    check(reader.names("pics") == sorted(["kept", *lost]), "a name has arrived whose chunk has the key of another")
     return primary, reader, lost, kept
 
 
@@ -299,16 +361,13 @@ def displaced(lab, random):
     objects["kept"] = later.pop("kept")
     del later["overwritten"]
     lab.process.kill()
-    output = lab.b.run("mirror promote -force -yes", says="lacks the data of 3 objects")
-    check(all(f'"{name}" is lost' in output for name in later), f"the takeover says {output}")
+    output = lab.b.run("mirror promote -force -yes")
+    check("is lost" not in output, f"the takeover says {output}")
     check("-discard" not in lab.b.run("status", code=None), "the new primary reports the disputes that it had as the standby")
     lab.start_process()
-    lab.come_back(code=1, says="lacks the data of 3 objects")
-    saved = [path.read_bytes() for path in lab.base.glob("resolved/conflicts/*") if path.is_file()]
-    check(all(content in saved for content in later.values()), "the old primary's chunks are not saved")
-    lab.wait("a refused sweep", lambda: lab.b.run("bucket sweep -wait=1s pics", code=1, says="bucket check pics"))
-    lab.b.run("status", code=1, says="objects without data")
-    lab.b.run("bucket check -repair pics", says="3 removed")
+    lab.come_back()
+    saved = {path.name: path.read_bytes() for path in lab.base.glob("resolved/conflicts/pics/*")}
+    check(later.items() <= saved.items(), f"of the old primary's objects, {list(saved)} are saved")
     lab.b.stored_bytes()
     holds(new, "pics", objects)
 
@@ -413,4 +472,4 @@ def clients(lab, random):
 
 
 if __name__ == "__main__":
-    run_scenarios("s3_mirror", __doc__, [standby, recreated, takeover, rewound, rivals, refill, snapshot, displaced, disputed, seeded, revived, clients], GatewaySites)
+    run_scenarios("s3_mirror", __doc__, [standby, recreated, takeover, returned, unsure, rewound, rivals, refill, snapshot, displaced, disputed, seeded, revived, clients], GatewaySites)

@@ -6,7 +6,7 @@ import Model
 
 /// The check of a primary's buckets with which a takeover, `resolve` and `refill` end.
 ///
-/// Names and chunks are copied independently, so after any of these a name can lack its data.
+/// The deletes of chunks can overtake their names, so after any of these a name can lack its data.
 struct MirroredBuckets {
     let primary: RemoteSite
 

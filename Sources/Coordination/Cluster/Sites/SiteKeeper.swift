@@ -110,6 +110,12 @@ package struct SiteKeeper: Sendable {
         let (catalog, now) = try current()
         let old = catalog.site
         guard old.state.role != .none, memory.take(report, old, now) else { return }
+        // A report that names another term was made before this leader's, and may be very old.
+        if report.isCopying, (report.syncedAt?.term ?? memory.term) == memory.term {
+            memory.standing.confirm(old.state, at: now.monotonic)
+        } else if old.state.role == .fenced, !report.isCopying, !report.findings.problems.isEmpty {
+            memory.standing.dismiss(old.state)
+        }
         try await resources.raise(to: report.partnerIDs)
         // The note is stored first. Otherwise the next leader could show a new lag without the
         // deleted volumes and damaged files that belong to it.
@@ -121,6 +127,32 @@ package struct SiteKeeper: Sendable {
         guard max(new.syncedAt, old.syncedAt) - min(new.syncedAt, old.syncedAt) >= Self.commitMicros
         else { return }
         _ = try await commit(new, replacing: old)
+    }
+
+    /// Asks the other site whether it has taken over, if that is not known, and fences this one if so.
+    package func review(asking ask: ([PeerAddress]) async throws(StepError) -> SiteOverview)
+        async throws(StepError)
+    {
+        let (catalog, now) = try current()
+        let own = catalog.site.state
+        guard memory.standing.needsAnswer(catalog.site, at: now.monotonic),
+            let masters = resources.note.valid(in: own).partner?.masters
+        else { return }
+        let other = try await ask(masters)
+        guard other.state.pair == own.pair, other.state.side != own.side else {
+            throw StepError(.refused, "the masters there are not those of the other site")
+        }
+        switch (own.role, other.state.role) {
+        case (.primary, .primary) where other.state.generation > own.generation:
+            try await perform(
+                SiteRequest(
+                    .yield(other.state.generation, isPlanned: false), expecting: own,
+                    partnerIDs: other.ids))
+        case (.primary, _), (.fenced, .standby): memory.standing.confirm(own, at: now.monotonic)
+        // The end of a switchover leaves the mirror process some time to make this site the standby.
+        case (.fenced, .primary) where other.status.isPlanned: break
+        default: memory.standing.dismiss(own)
+        }
     }
 
     private func updateNote(in state: SiteState, _ update: (inout SiteNote) -> Void)
@@ -158,6 +190,13 @@ package struct SiteKeeper: Sendable {
             let (catalog, now) = try current()
             guard catalog.site.state == request.expected else { break }
             guard let new = try await prepare(request, catalog, now) else { return }
+            // Only a primary's fence can begin a switchover. The confirmation precedes the commit,
+            // so that no volume server hears of the role without it.
+            if new.state != catalog.site.state,
+                new.state.role == .primary || catalog.site.state.role == .primary
+            {
+                memory.standing.confirm(new.state, at: now.monotonic)
+            }
             guard try await commit(new, replacing: catalog.site) else { continue }
             // The change has taken effect, so a note that cannot be stored must not fail it.
             try? await updateNote(in: new.state) { note in

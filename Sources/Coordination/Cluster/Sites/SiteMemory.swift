@@ -61,6 +61,7 @@ package final class SiteMemory: Sendable {
 
     /// The random id of this leader's term, which tells its monotonic clock from those of others.
     let term: UInt64
+    package let standing: SiteStanding
     private let heard = Mutex(Heard())
     /// The volumes that are being deleted because the primary has deleted them, which is no loss.
     private let dropping = Mutex<Set<VolumeID>>([])
@@ -69,8 +70,9 @@ package final class SiteMemory: Sendable {
     /// The catalog as of the last question, and the log of its changed rows.
     private let rows: Mutex<(catalog: Catalog, log: ChangeLog)>
 
-    /// Creates the memory of a term with a random id.
-    package init(term: UInt64) {
+    /// Creates the memory of a term with a random id, which `followsOutage` unless it is a mere election.
+    package init(term: UInt64, followsOutage: Bool = false) {
+        standing = SiteStanding(followsOutage: followsOutage)
         self.term = term
         rows = Mutex((Catalog(), ChangeLog(id: term)))
     }
@@ -166,6 +168,7 @@ package final class SiteMemory: Sendable {
         }
         let note = note.valid(in: record.state)
         status.isPlanned = record.isPlanned
+        status.isUnconfirmed = standing.isUnconfirmed(record.state, at: now.monotonic)
         status.partner = note.partner
         // A new leader or process cannot ask a primary that is gone. A takeover must still name the
         // deleted volumes and damaged files, so they come from the note.

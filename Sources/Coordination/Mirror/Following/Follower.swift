@@ -260,7 +260,7 @@ struct Follower {
             watch.isUnavailable = true
             watch.orphans = orphans
         case (.open(let row, let sources), .open(let own, let targets)) where row.matches(own):
-            return follow(id, from: sources, to: targets, &watch, round)
+            return follow(row, from: sources, to: targets, &watch, round)
         // Only the standby has this volume, so its files are disputed until they expire.
         case (_, .open(let own, let targets)):
             progress[id] = nil
@@ -294,9 +294,10 @@ struct Follower {
     /// Starts a pass for a volume that both sites have, if they differ; returns whether it is
     /// settled.
     private mutating func follow(
-        _ id: VolumeID, from sources: [SiteReplica], to targets: [SiteReplica],
+        _ row: CatalogEntry, from sources: [SiteReplica], to targets: [SiteReplica],
         _ watch: inout Watch, _ round: Round
     ) -> Bool {
+        let id = row.volume
         let now = round.startedAt
         // A reconfiguration may still take back a copy that has reached only some members.
         guard targets.allSatisfy({ $0.entry.phase == .active || $0.entry.phase == .single }) else {
@@ -316,7 +317,8 @@ struct Follower {
         }
         var known = progress[id] ?? VolumeProgress()
         if let time = watch.reached.take(), known.predicts(targets), known.remainder.disputed == 0 {
-            watch.reach(time)
+            // A name that waits for its chunks can date a pass before an idle round.
+            watch.reach(max(time, watch.syncedAt ?? time))
         }
         if targets.allSatisfy({ $0.digest.files == 0 }) { watch.trustedAt = now }
         let source = known.source(among: sources)
@@ -341,13 +343,19 @@ struct Follower {
         {
             return false
         }
+        let names = CollectionKind(row.collection).bucketOfNames.map { bucket in
+            NameCopier(
+                ChunkLocator(
+                    collection: bucket.dataCollection, source: self.source, standby: standby,
+                    environment: throttle.environment), waiting: known.waiting)
+        }
         func start(from cursor: SourceCursor?) -> Bool {
             watch.promise = LagPromise(round)
             let pass = VolumePass(
                 FileCopier(
                     stream: RecordStream(source, throttle), target: targets[0],
                     generation: standbyState.generation),
-                from: cursor, remainder: remainder,
+                names: names, from: cursor, remainder: remainder,
                 trustedAt: later(watch.trustedAt, round.standby.trustedAt(with: round.source)),
                 lease: lease, promise: watch.promise)
             return self.start(
@@ -355,7 +363,9 @@ struct Follower {
             ) { () throws(StepError) in
                 var pass = pass
                 try await pass.run()
-                return .followed(VolumeProgress(after: pass, on: targets), upTo: now)
+                return .followed(
+                    VolumeProgress(after: pass, on: targets, startedAt: now),
+                    upTo: pass.waiting.syncedAt(afterPassAt: now))
             }
         }
         // A volume with disputed or damaged files is compared again from time to time.

@@ -51,6 +51,8 @@ struct Remainder: Sendable {
 /// be invalid, it compares the two replicas.
 struct VolumePass: Sendable {
     private var copier: FileCopier
+    /// What holds records back until their chunks have arrived; `nil` unless the volume has names.
+    private var names: NameCopier?
     /// A time at which all of the standby's files came from the source; see ``Verdict``.
     private let trustedAt: Duration?
     private let lease: Lease
@@ -66,16 +68,19 @@ struct VolumePass: Sendable {
     private var refusal: StepError?
 
     init(
-        _ copier: FileCopier, from cursor: SourceCursor?, remainder: Remainder,
+        _ copier: FileCopier, names: NameCopier?, from cursor: SourceCursor?, remainder: Remainder,
         trustedAt: Duration?, lease: Lease, promise: LagPromise?
     ) {
         self.copier = copier
+        self.names = names
         self.cursor = cursor
         self.remainder = remainder
         self.trustedAt = trustedAt
         self.lease = lease
         self.promise = promise
     }
+
+    var waiting: WaitingNames { names?.waiting ?? WaitingNames() }
 
     private var source: SiteReplica { copier.stream.source }
     private var environment: any MirrorEnvironment { copier.stream.throttle.environment }
@@ -98,10 +103,15 @@ struct VolumePass: Sendable {
         if cursor == nil {
             cursor = SourceCursor(endOf: source)
             remainder = Remainder()
+            names?.beginComparison()
             try await source.forEachDifference(from: copier.target) { rows throws(StepError) in
                 try await promise?.check(rows, on: source, environment)
                 try await follow(rows.map { ($0.key, $0.own?.content) })
             }
+        }
+        for keys in (try await names?.dueKeys() ?? []).batches(of: PeerRead.keyLimit) {
+            let states = try await KeyStates(Array(keys), on: source, environment)
+            try await follow(keys.map { ($0, states[$0]?.content) })
         }
         if let refusal { throw refusal }
         guard missed == 0 else {
@@ -140,9 +150,10 @@ struct VolumePass: Sendable {
                 if primary[key]?.content == nil { deleted.append(key) } else { wanted.append(key) }
             }
         }
+        names?.forget(Set(hints.map(\.key)).subtracting(wanted))
         var outcome = try await copier.copy([], deleting: deleted, over: standby)
         do {
-            if refusal == nil { outcome.add(try await copier.copy(wanted, over: standby)) }
+            if refusal == nil { outcome.add(try await copy(wanted, over: standby)) }
         } catch {
             // The pass goes on with the deletes, which a full disk accepts and needs to get room
             // again.
@@ -154,5 +165,12 @@ struct VolumePass: Sendable {
         if outcome.hasAbsent { remainder.hasExpired = true }
         delta = delta.adding(outcome.delta)
         missed += outcome.missed
+    }
+
+    private mutating func copy(_ keys: [NeedleKey], over states: KeyStates)
+        async throws(StepError) -> FileCopier.Outcome
+    {
+        if let outcome = try await names?.copy(keys, with: copier, over: states) { return outcome }
+        return try await copier.copy(keys, over: states)
     }
 }

@@ -24,10 +24,13 @@ struct VolumeProgress: Sendable {
     /// The number of damaged files that the standby is known to have.
     private var targetDamage: UInt32 = 0
     private(set) var remainder = Remainder()
+    private(set) var waiting = WaitingNames()
 
     init() {}
 
-    init(after pass: VolumePass, on targets: [SiteReplica]) {
+    init(after pass: VolumePass, on targets: [SiteReplica], startedAt: Duration) {
+        waiting = pass.waiting
+        waiting.passedAt = pass.remainder.disputed == 0 ? startedAt : nil
         cursor = pass.cursor
         remainder = pass.remainder
         targetDamage = targets[0].entry.damagedFiles
@@ -55,9 +58,14 @@ struct VolumeProgress: Sendable {
         if targets.allSatisfy({ $0.digest == source.digest }), targets[0].entry.damagedFiles == 0 {
             targetDigests = [source.digest]
             remainder = Remainder()
+            waiting = WaitingNames()
         } else {
             guard let cursor, predicts(targets) else { return .comparison }
             targetDamage = targets[0].entry.damagedFiles
+            guard waiting.isEmpty else {
+                return cursor.isValid(for: source) && !waiting.needsComparison
+                    ? .changes(cursor) : .comparison
+            }
             if source.digest != sourceDigest {
                 guard cursor.isValid(for: source) else { return .comparison }
                 guard cursor == end else { return .changes(cursor) }

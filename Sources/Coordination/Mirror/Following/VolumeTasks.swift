@@ -8,8 +8,8 @@ final class VolumeTasks: Sendable {
         /// The volume was created or deleted.
         case changedCatalog
         /// The standby has the changes from before this time, except those in the progress's
-        /// remainder.
-        case followed(VolumeProgress, upTo: Duration)
+        /// remainder; the time is `nil` while names of an unknown age wait for their chunks.
+        case followed(VolumeProgress, upTo: Duration?)
         /// A volume that only the standby has contains this many files that have not expired.
         case counted(UInt64)
     }

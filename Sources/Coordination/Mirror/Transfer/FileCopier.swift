@@ -64,6 +64,34 @@ struct FileCopier: Sendable {
         return all
     }
 
+    /// Sends records that were fetched before, each as the list of its pieces.
+    func send(whole records: [[PeerReadReply.Piece]], over states: KeyStates)
+        async throws(StepError) -> Outcome
+    {
+        var outcome = Outcome(hasAbsent: records.contains { $0[0].condition == .absent })
+        var batch: [PeerReadReply.Piece] = []
+        var bytes = 0
+        for pieces in records where pieces.count == 1 {
+            if bytes + pieces[0].bytes.count > PeerRead.byteLimit {
+                outcome.add(try await send(exchange(&batch, with: []), over: states))
+                bytes = 0
+            }
+            batch += pieces
+            bytes += pieces[0].bytes.count
+        }
+        outcome.add(try await send(batch, over: states))
+        for pieces in records where pieces.count > 1 {
+            let transfer = stream.throttle.environment.random()
+            var offset: UInt64 = 0
+            for piece in pieces {
+                outcome.add(
+                    try await send([piece], over: states, transfer: transfer, offset: offset))
+                offset += UInt64(piece.bytes.count)
+            }
+        }
+        return outcome
+    }
+
     /// Sends whole records, or one piece of a large record, to the target.
     private func send(
         _ pieces: [PeerReadReply.Piece], over states: KeyStates, transfer: UInt64 = 0,

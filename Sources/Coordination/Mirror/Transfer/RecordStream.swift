@@ -88,7 +88,8 @@ struct RecordStream: Sendable {
         return isWhole
     }
 
-    private static func content(of record: [UInt8], version: UInt8, in volume: VolumeID)
+    /// Verifies a whole record, and returns its content.
+    static func content(of record: [UInt8], version: UInt8, in volume: VolumeID)
         throws(StepError) -> ByteBuffer
     {
         let detached = DetachedRecord(of: volume, version: version) { offset, count in

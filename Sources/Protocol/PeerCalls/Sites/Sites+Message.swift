@@ -144,6 +144,7 @@ extension MasterPb_DescribeSiteResponse {
         maxLagSeconds = overview.status.maxLagSeconds
         findings = .init(overview.status.findings)
         isPlanned = overview.status.isPlanned
+        isUnconfirmed = overview.status.isUnconfirmed
         if let own = overview.profile { profile = .init(own) }
         if let other = overview.status.partner { partner = .init(other) }
         profileDigest = overview.profileDigest
@@ -182,6 +183,7 @@ extension MasterPb_DescribeSiteResponse {
         overview.servers = servers.compactMap { PeerAddress(advertised: $0) }
         overview.isWarmingUp = isWarmingUp
         overview.status.isPlanned = isPlanned
+        overview.status.isUnconfirmed = isUnconfirmed
         overview.profile = profile.decoded
         overview.status.partner = partner.decoded
         overview.profileDigest = profileDigest

@@ -131,6 +131,8 @@ public struct ReportReply: Sendable, Hashable {
     /// Ids of the server's directories that are being drained.
     public var closedDirectories: Set<String>
     package var site = SiteState()
+    /// Whether the other site of the mirror may have taken over; see `SiteStanding`.
+    package var isSiteInDoubt = false
     /// The number of volume servers in the cluster, as far as the leader counts them.
     package var serverCount = 0
 

@@ -68,7 +68,7 @@ package struct MirrorAdvice: Sendable {
         switch status.state.role {
         case .none: []
         case .fenced: [fence]
-        case .primary, .standby: [dispute, damage, lag].compactMap(\.self)
+        case .primary, .standby: [doubt, dispute, damage, lag].compactMap(\.self)
         }
     }
 
@@ -85,6 +85,21 @@ package struct MirrorAdvice: Sendable {
                 : "This site may have changes that were never copied, because \(forced). "
                     + "\(Self.wayBack(flags())).",
             stopsUploads: true)
+    }
+
+    private var doubt: MirrorConcern? {
+        guard status.isUnconfirmed else { return nil }
+        return MirrorConcern(
+            title: "This site does not know whether it is still the primary",
+            reasons: [
+                "neither a mirror process nor the other site has confirmed that since the last "
+                    + "restart or election"
+            ],
+            remedy:
+                "If the other site has taken over, keep clients away from this one. "
+                + "Check the link, and start the mirror process: `weed mirror run \(flags())`. "
+                + "If the other site is gone for good, see what ending the mirror would mean: "
+                + "`weed mirror detach \(flags(needsPeer: false)) -dryRun`.")
     }
 
     private var dispute: MirrorConcern? {

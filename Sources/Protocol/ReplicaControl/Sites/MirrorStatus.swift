@@ -105,6 +105,9 @@ package struct MirrorReport: Sendable {
     package var findings = MirrorFindings()
 
     package init(process: UInt64) { self.process = process }
+
+    /// Whether the last round has found one site to be the other's source, and so passes on its ids.
+    package var isCopying: Bool { partnerIDs != UsedIDs() }
 }
 
 /// The state of a mirror, as one site shows it to operators.
@@ -117,6 +120,8 @@ package struct MirrorStatus: Sendable {
     package var maxLagSeconds: UInt64 = 0
     /// Whether the last promotion or fence was part of a switchover.
     package var isPlanned = false
+    /// Whether the site is a primary that cannot tell if the other one has taken over.
+    package var isUnconfirmed = false
     /// The other site, as last seen; `nil` until a command or mirror process reports it.
     package var partner: SiteProfile?
     package var findings = MirrorFindings()

@@ -11,7 +11,7 @@ package struct SiteState: Sendable, Hashable, Codable {
     /// A role is stored as its position here, so the order must not change.
     package enum Role: String, Sendable, CaseIterable, Codable {
         case none, primary
-        /// The site was the primary, and now takes changes from nobody.
+        /// The site was the primary. It takes no changes, and serves reads only in a switchover.
         case fenced
         case standby
 
@@ -20,6 +20,11 @@ package struct SiteState: Sendable, Hashable, Codable {
         /// The number that stands for the role in messages.
         package var number: UInt64 { UInt64(Role.allCases.firstIndex(of: self) ?? 0) }
     }
+
+    /// Why a fenced site refuses a request.
+    package static let fenceText = "this site is fenced: see weed mirror status"
+    /// For how long a primary that has restarted holds changes, while it does not know its role.
+    package static let longestHold = Duration.seconds(8)
 
     /// The base-2 logarithm of the number of file keys in a band.
     private static let bandBits: UInt64 = 44
@@ -74,7 +79,7 @@ package struct SiteState: Sendable, Hashable, Codable {
     /// A mirror's copy names the `generation` that it is meant for, and a client's change names
     /// none.
     package func refusal(generation wanted: UInt64? = nil) -> String? {
-        if role == .fenced { return "this site is fenced: see weed mirror status" }
+        if role == .fenced { return Self.fenceText }
         guard let wanted else {
             return role.servesClients ? nil : "this site is a standby: send changes to the primary"
         }

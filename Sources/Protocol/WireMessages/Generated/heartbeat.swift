@@ -268,6 +268,7 @@ public struct MasterPb_HeartbeatResponse: WireMessage {
     public var catalogAuthority: UInt64 = 0
     public var acceptsDeltas = false
     public var site: [UInt64] = []
+    public var siteInDoubt = false
     public var serverCount: UInt32 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
@@ -289,6 +290,7 @@ public struct MasterPb_HeartbeatResponse: WireMessage {
         case 1005: try reader.read(&catalogAuthority)
         case 1006: try reader.read(&acceptsDeltas)
         case 1007: try reader.read(&site)
+        case 1020: try reader.read(&siteInDoubt)
         case 1008: try reader.read(&serverCount)
         default: reader.keep()
         }
@@ -311,6 +313,7 @@ public struct MasterPb_HeartbeatResponse: WireMessage {
         writer.write(1006, acceptsDeltas)
         writer.write(1007, site)
         writer.write(1008, serverCount)
+        writer.write(1020, siteInDoubt)
     }
 }
 

@@ -306,6 +306,7 @@ public struct MasterPb_DescribeSiteResponse: WireMessage {
     public var hasKeyAtPromotion: Bool { _keyAtPromotion != nil }
     public mutating func clearKeyAtPromotion() { _keyAtPromotion = nil }
     private var _keyAtPromotion: UInt64?
+    public var isUnconfirmed = false
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -337,6 +338,7 @@ public struct MasterPb_DescribeSiteResponse: WireMessage {
         case 25: try reader.read(&partnerDigest)
         case 26: try reader.read(&unreadableVolumes)
         case 27: try reader.read(&_keyAtPromotion)
+        case 28: try reader.read(&isUnconfirmed)
         default: reader.keep()
         }
     }
@@ -368,6 +370,7 @@ public struct MasterPb_DescribeSiteResponse: WireMessage {
         writer.write(25, partnerDigest)
         writer.write(26, unreadableVolumes)
         writer.write(27, _keyAtPromotion)
+        writer.write(28, isUnconfirmed)
     }
 }
 

@@ -106,7 +106,9 @@ final class BucketSite: @unchecked Sendable {
         -> LeaderReply
     {
         var directory: BucketDirectory {
-            BucketDirectory(topology: leader.topology, isWarmingUp: leader.conditions.isWarmingUp)
+            BucketDirectory(
+                topology: leader.topology, isWarmingUp: leader.conditions.isWarmingUp,
+                isFenced: world.site?.refusesReads(under: leader) ?? false)
         }
         guard let bucket = request.bucket else {
             return request.action == .list ? try directory.list() : directory.locate(request.volume)

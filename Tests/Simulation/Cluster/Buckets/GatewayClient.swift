@@ -15,11 +15,14 @@ struct GatewayClient: Sendable {
     let bucket: BucketHandle
     /// The role in a mirror that the site had when the request began.
     private let role: SiteState?
+    /// What the site had promised then about the age of its answers, unless it was the primary.
+    private let promise: SimulatedSite.ReadPromise?
 
     init(_ gateway: SimulatedGateway, _ name: BucketName) {
         request = GatewayRequest(gateway)
         bucket = request.bucket(name)
         role = gateway.site.world.site?.state
+        promise = gateway.site.world.site?.readPromise
     }
 
     private var world: World { request.gateway.site.world }
@@ -158,6 +161,7 @@ struct GatewayClient: Sendable {
 
     private func note(_ version: Version, of name: [UInt8], since began: Ticks) {
         guard role == world.site?.state, role?.role.servesClients != false else {
+            world.site?.checkRead(version, in: history(name), of: bucket.name, under: promise)
             return world.coverage.count("reads of names on a standby")
         }
         history(name).reads.append(NameHistory.Read(version: version, span: began...world.now))

@@ -75,10 +75,20 @@ struct MirrorFaults {
         mirror.b.stallUntil = 0
         mirror.b.noiseUntil = 0
         try mirror.force(mirror.b)
+        if world.chance(40) { try restartFormerPrimary() }
         try disturb(for: 8, faults)
         try calm()
         try mirror.wait(for: "the fence") { mirror.a.status?.state.role == .fenced }
         try settle(mirror.a)
+    }
+
+    /// Lets the old primary boot while no mirror process tells it of the takeover.
+    private func restartFormerPrimary() throws {
+        mirror.killProcesses()
+        try calm()
+        mirror.a.restart()
+        try disturb(for: 4, [])
+        if mirror.processes.isEmpty { mirror.startProcess() }
     }
 
     /// Mostly follows the first printed remedy, and otherwise makes one of the other choices.

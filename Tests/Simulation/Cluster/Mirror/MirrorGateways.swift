@@ -67,10 +67,12 @@ final class MirrorGateways: @unchecked Sendable {
             if world.chance(site.state.role.servesClients ? 60 : 10) { traffic.sendRequests() }
             let client = traffic.client(BucketRun.buckets[0])
             if world.chance(1), world.chance(50) { traffic.launch { try await client.sweep() } }
-            guard site.state.role == .standby, traffic.running < 4, world.chance(30) else {
+            guard !site.state.role.servesClients, traffic.running < 4, world.chance(30) else {
                 continue
             }
-            if world.chance(3) { holdBackCopies(to: site, for: world.pick(1...4) * second) }
+            if site.state.role == .standby, world.chance(3) {
+                holdBackCopies(to: site, for: world.pick(1...4) * second)
+            }
             let name = Self.names[world.pick(0...Self.names.count - 1)]
             traffic.launch { [world] in
                 do { try await client.get(name) } catch {

@@ -3,6 +3,7 @@ import Bytes
 import Mirror
 import Model
 import ReplicaControl
+import Replication
 
 @testable import Needles
 
@@ -125,6 +126,28 @@ final class MirrorLedger: ResolutionOutput, @unchecked Sendable {
                     invariant,
                     "site \(site.name) has version \(found?.number ?? -1) as of \(time): \(describe(file))"
                 )
+            }
+        }
+    }
+
+    /// Invariant 14: a fenced site serves no file that the other one has changed, except in a switchover.
+    func checkReads(onFenced site: SimulatedSite) {
+        let isPlanned = site.world.register.catalog.site.isPlanned
+        let time = site.world.now - (isPlanned ? SimulatedSite.switchoverGrace : 0)
+        for file in files where !deletedVolumes.contains(file.volume) {
+            // After a split, only a change since the fence is certain to be the file's last one.
+            let last = histories[file]?.last { ($0.acknowledgedAt ?? .max) < time }
+            if isPlanned, hasSplit, (last?.began ?? 0) <= site.unfencedAt { continue }
+            for server in site.currentServers(of: file.volume)
+            where server.host.site.obeyed == site.state {
+                mirror.count(server.host.servesReads ? "reads in a switchover" : "fenced reads")
+                guard server.host.servesReads, let volume = server.volumes[file.volume] else {
+                    continue
+                }
+                let found = version(of: file.key, in: volume).flatMap { $0.file == file ? $0 : nil }
+                guard !allows(found, in: histories[file] ?? [], asOf: time) else { continue }
+                mirror.fail(
+                    14, "the fenced site serves version \(found?.number ?? -1): \(describe(file))")
             }
         }
     }

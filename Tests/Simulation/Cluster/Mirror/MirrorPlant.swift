@@ -22,7 +22,8 @@ enum MirrorPlant: CaseIterable {
     case copyRestartsTTL, deleteTakesChunks
     case adviceAppliesDeletes, vacuumKeepsTombstones, promotionForgetsKeys, refillIgnoresDeletion
     case bucketsAreOrdinary, dataLooksCopied, missingChunkIsAbsent, takeoverSkipsCheck
-    case takeoverKeepsUploads, sweepsBeforeResolve, repairIsAChange
+    case takeoverKeepsUploads, sweepsBeforeResolve, repairIsAChange, namesOvertakeData
+    case fenceServesReads, restartIsAnElection, restartAsksNobody
 
     /// What hides a bucket's collection from the mirror.
     static let disguise = "hidden-"
@@ -62,6 +63,12 @@ enum MirrorPlant: CaseIterable {
             }
         case .bucketsAreOrdinary:
             for index in overview.rows.entries.indices {
+                overview.rows.entries[index].collection =
+                    Self.disguise + overview.rows.entries[index].collection
+            }
+        case .namesOvertakeData:
+            for index in overview.rows.entries.indices
+            where site.holdsNames(overview.rows.entries[index].volume) {
                 overview.rows.entries[index].collection =
                     Self.disguise + overview.rows.entries[index].collection
             }

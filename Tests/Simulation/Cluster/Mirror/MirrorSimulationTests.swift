@@ -323,6 +323,85 @@ import Testing
         }
     }
 
+    @Test func aFencedSiteServesNoFile() {
+        play(catching: [.fenceServesReads: 14]) { m, files in
+            try m.force(m.b)
+            try m.change(files[0], on: m.b, isDelete: true)
+            try m.wait(for: "the fence") { m.a.state.role == .fenced }
+            try m.run(for: 3 * second)
+            try m.resolve(m.a)
+            try m.awaitSync()
+            try m.expect(m.a.servesReads)
+        }
+    }
+
+    @Test(arguments: [false, true]) func readsGoOnOnlyWhileASwitchoverLasts(isCut: Bool) {
+        play(catching: [.fenceServesReads: 14]) { m, files in
+            m.killProcesses()
+            let command = m.spawn { try? await m.switchover(to: m.b) }
+            try m.wait(for: "the fence") { m.a.state.role == .fenced }
+            command.cancel()
+            for _ in 0..<12 {
+                try m.run(for: second)
+                try m.expect(m.a.servesReads)
+            }
+            if isCut { m.a.cutUntil = .max }
+            try m.force(m.b)
+            try m.change(files[0], on: m.b, isDelete: true)
+            try m.run(for: (isCut ? 12 : 5) * second)
+            try m.expect(!m.a.servesReads || m.plant != nil)
+            try m.run(for: 30 * second)
+        }
+    }
+
+    @Test func aRestartedPrimaryLearnsOfATakeoverBeforeItTakesAChange() {
+        play(catching: [.restartIsAnElection: 15, .restartAsksNobody: 15]) { m, files in
+            m.killProcesses()
+            try m.force(m.b)
+            m.b.stallUntil = m.world.now + 4 * second
+            m.a.restart()
+            for _ in 0..<24 {
+                try m.run(for: 500 * millisecond)
+                m.send(files[0], to: m.a)
+            }
+            try m.expect(m.a.state.role == .fenced)
+        }
+    }
+
+    @Test(arguments: [false, true]) func aPrimaryHoldsChangesOnlyAfterARestart(isRestart: Bool) {
+        play(catching: [:]) { m, files in
+            m.killProcesses()
+            m.b.cutUntil = .max
+            let began = m.world.now
+            if isRestart { m.a.restart() } else { m.a.world.elect(after: millisecond) }
+            try m.run(for: 2 * second)
+            try m.expect(m.a.status?.isUnconfirmed == isRestart)
+            try m.change(files[0], on: m.a)
+            let seconds = (m.world.now - began) / second
+            try m.expect(isRestart ? (7..<10).contains(seconds) : seconds == 2)
+            try m.run(for: 10 * second)
+            try m.expect(m.a.status?.isUnconfirmed == true)
+            m.b.cutUntil = 0
+            try m.run(for: 4 * second)
+            try m.expect(m.a.status?.isUnconfirmed == false)
+        }
+    }
+
+    @Test func aMirrorProcessConfirmsAPrimaryThatCannotAsk() {
+        MirrorWorld.play(catching: [:], sourceLocation: #_sourceLocation) { m in
+            try m.perform { try await m.createVolume(on: m.a, 0) }
+            let file = try m.upload(to: m.a)
+            try m.follow()
+            try m.awaitSync()
+            m.a.reachesPartner = false
+            let began = m.world.now
+            m.a.restart()
+            try m.run(for: 2 * second)
+            try m.change(file, on: m.a)
+            try m.expect(m.world.now - began < 6 * second && m.a.status?.isUnconfirmed == false)
+        }
+    }
+
     @Test func aRefillBringsBackNoDeletedVolume() {
         play(catching: [.refillIgnoresDeletion: 7]) { m, files in
             let doomed = try m.perform { try await m.createVolume(on: m.a, 0) }

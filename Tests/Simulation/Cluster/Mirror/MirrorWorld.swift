@@ -3,6 +3,7 @@ import Mirror
 import Model
 import Platform
 import ReplicaControl
+import Replication
 
 @testable import Cluster
 
@@ -107,10 +108,21 @@ final class MirrorWorld: MirrorEnvironment, @unchecked Sendable {
     private func checkRepeatedly() {
         guard !world.isOver else { return }
         check()
+        for site in sites {
+            site.askPartner()
+            site.renewFence()
+        }
         world.timeline.after(world.pick(100...900) * millisecond) { self.checkRepeatedly() }
     }
 
     private func check() {
+        for site in sites {
+            if site.state.role == .fenced {
+                ledger.checkReads(onFenced: site)
+            } else {
+                site.unfencedAt = world.now
+            }
+        }
         guard !ledger.hasSplit else { return }
         if sites.allSatisfy({ $0.state.role == .primary }) { fail(3, "both sites are primaries") }
         gateways?.checker.checkOneBucketOfEachName()
@@ -154,11 +166,17 @@ final class MirrorWorld: MirrorEnvironment, @unchecked Sendable {
             let server = server ?? world.pick(from: site.world.servers(with: file.volume)),
             let volume = server.volumes[file.volume]
         else { return nil }
+        let successor = site.successorAtRestart
         let version = ledger.begin(file, isDelete: isDelete, on: site)
         _ = spawn { [self] in
             var change = SiteChange(.client(version), site, server, volume)
             change.diskTime = diskTime
             if case .success = await change.submit() { version.acknowledgedAt = world.now }
+            if version.acknowledgedAt != nil, let successor,
+                server.host.site.obeyed.generation < successor
+            {
+                fail(15, "site \(site.name) takes a change after its restart, as a former primary")
+            }
             count(version.acknowledgedAt == nil ? "failed changes" : "acknowledged changes")
             version.hasEnded = true
         }

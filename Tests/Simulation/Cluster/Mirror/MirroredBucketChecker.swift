@@ -111,6 +111,31 @@ final class MirroredBucketChecker {
         }
     }
 
+    /// Invariant 16: a standby stores no name before its data, unless the source has lost that too.
+    func checkArrival(of record: NameRecord, in volume: Volume, on site: SimulatedSite) {
+        // That plant has this effect too, but has to show its other ones.
+        guard site.plant != .bucketsAreOrdinary else { return }
+        guard site.state.role == .standby, let bucket = volume.kind.bucket else { return }
+        for chunk in record.extents.flatMap(\.chunks) {
+            // A name can be under way for so long that the delete of its chunks overtakes it.
+            let hasArrived =
+                site.copiedChunks[chunk.volume]?.contains(chunk.key) == true
+                || site.world.servers(with: chunk.volume).contains {
+                    (try? $0.volumes[chunk.volume]?.isKnown(chunk.key)) == true
+                }
+            let isOnSource = mirror.partner(of: site).currentServers(of: chunk.volume).contains {
+                server in
+                server.volumes[chunk.volume].flatMap { server.peek(chunk.key, in: $0) } != nil
+            }
+            mirror.count("chunks checked when their name arrived")
+            if !hasArrived, isOnSource {
+                fail(
+                    16, Name(bucket: bucket, name: record.name), "arrives before its chunk \(chunk)"
+                )
+            }
+        }
+    }
+
     // MARK: The way back
 
     /// Invariant 12: a primary is sent no delete of a chunk, and no upload, seal or time of a sweep.

@@ -22,7 +22,7 @@ private let part = Array("A's part".utf8)
         #expect(outcome.failures.map(\.seed) == [])
         guard (outcome.coverage.counts["seeds"] ?? 0) >= 100 else { return }
         for name in [
-            "failed gets on a standby", "switchovers among faults", "names lost after a command",
+            "checked reads of names on a standby", "switchovers among faults", "restarts of a site",
             "names restored after a command", "objects resolved as copied",
             "objects resolved as saved", "followed advice to refill",
         ] {
@@ -47,15 +47,55 @@ private let part = Array("A's part".utf8)
         }
     }
 
-    @Test func aStandbyFailsAGetWhoseDataHasNotArrived() {
-        play(catching: [.missingChunkIsAbsent: 9]) { m, s3 in
-            try m.expect(s3.perform(on: m.b) { try await $0.get(one) } == 1)
+    @Test func aNameWaitsForItsDataButADeleteDoesNot() {
+        play(catching: [.namesOvertakeData: 16]) { m, s3 in
             try m.expect(s3.failure(on: m.b) { try await $0.put(two) } == .standby)
             try m.expect(s3.failure(on: m.b) { try await $0.delete(one) } == .standby)
             m.b.refusesChunksUntil = .max
-            try s3.perform(on: m.a) { try await $0.put(two) }
+            for name in [one, two] { try s3.perform(on: m.a) { try await $0.put(name) } }
+            try m.run(for: 12 * second)
+            try m.expect(s3.perform(on: m.b) { try await $0.get(one) } == 1)
+            try m.expect(s3.perform(on: m.b) { try await $0.get(two) } == 0)
+            try s3.perform(on: m.a) { try await $0.delete(one) }
             try m.run(for: 2 * second)
+            try m.expect(s3.perform(on: m.b) { try await $0.get(one) } == 0)
+            m.b.refusesChunksUntil = 0
+            try m.awaitSync()
+            try m.expect(s3.perform(on: m.b) { try await $0.get(two) } > 0)
+        }
+    }
+
+    @Test func aNameThatKeepsChangingDoesNotHoldTheLag() {
+        play(catching: [:]) { m, s3 in
+            for _ in 0..<80 {
+                try s3.perform(on: m.a) { try await $0.put(one) }
+                try m.run(for: 200 * millisecond)
+                try m.expect((m.b.status?.lag?.ticks ?? .max) < 8 * second)
+            }
+        }
+    }
+
+    @Test func aNameWhoseDataThePrimaryHasLostIsCopiedAllTheSame() {
+        play(catching: [.missingChunkIsAbsent: 9]) { m, s3 in
+            m.killProcesses()
+            try s3.putAndLoseData(two, on: m.a, in: m)
+            m.startProcess()
+            try m.awaitSync()
             try m.expect(s3.failure(on: m.b) { try await $0.get(two) } == .failed)
+        }
+    }
+
+    @Test func aFencedSiteServesNoObject() {
+        play(catching: [.fenceServesReads: 14]) { m, s3 in
+            try m.takeOver()
+            try s3.perform(on: m.b) { try await $0.delete(one) }
+            m.a.cutUntil = 0
+            try m.wait(for: "the fence") { m.a.state.role == .fenced }
+            try m.run(for: 2 * second)
+            let get = try s3.failure(on: m.a) { try await $0.get(one) }
+            let list = try s3.failure(on: m.a) { try await $0.list() }
+            try m.expect(get == .notCurrent && list == .notCurrent)
+            try m.comeBack()
         }
     }
 
@@ -69,7 +109,7 @@ private let part = Array("A's part".utf8)
     }
 
     @Test func aSwitchoverWaitsForNamesAndChunks() {
-        play(catching: [.dataLooksCopied: 10]) { m, s3 in
+        play(catching: [.dataLooksCopied: 6]) { m, s3 in
             m.b.refusesChunksUntil = m.world.now + 3 * second
             try s3.perform(on: m.a) { try await $0.put(two) }
             try m.perform { try await m.switchover(to: m.b) }
@@ -78,21 +118,21 @@ private let part = Array("A's part".utf8)
         }
     }
 
-    @Test func aTakeoverReportsANameWhoseDataTheWayBackBrings() {
-        play(catching: [.takeoverSkipsCheck: 11, .takeoverKeepsUploads: 11]) { m, s3 in
+    @Test func aTakeoverLeavesAnObjectInItsOldVersionUntilTheWayBack() {
+        play(catching: [.takeoverKeepsUploads: 11]) { m, s3 in
             try s3.beginUpload(of: one, on: m.a)
             try m.awaitSync()
             m.b.refusesChunksUntil = .max
-            try s3.perform(on: m.a) { try await $0.put(two) }
+            try s3.perform(on: m.a) { try await $0.put(one) }
             try m.takeOver()
-            try m.expect(s3.lost.map(\.name) == [two])
+            try m.expect(s3.lost.isEmpty && s3.perform(on: m.b) { try await $0.get(one) } == 1)
             try m.comeBack()
-            try m.expect(s3.lost.isEmpty)
+            try m.expect(s3.lost.isEmpty && s3.perform(on: m.b) { try await $0.get(one) } == 2)
         }
     }
 
     @Test func aRepairedNameYieldsToTheOverwriteThatDeletedItsChunks() {
-        play(catching: [.repairIsAChange: 12]) { m, s3 in
+        play(catching: [.repairIsAChange: 12, .takeoverSkipsCheck: 11]) { m, s3 in
             m.b.refusesNamesUntil = .max
             try s3.perform(on: m.a) { try await $0.put(one) }
             try m.takeOver()
@@ -125,8 +165,9 @@ private let part = Array("A's part".utf8)
     }
 
     @Test(arguments: [false, true]) func theWayBackKeepsTwoBucketsOfOneNameApart(onBoth: Bool) {
-        // The leader refuses a second names volume, so the planted bug never gets back.
-        play(catching: [.bucketsAreOrdinary: 6]) { m, s3 in
+        // The leader refuses a second names volume, so the planted bug never gets back. Where both
+        // sites give that volume the same id, it mixes the buckets up instead.
+        play(catching: [.bucketsAreOrdinary: onBoth ? 12 : 6]) { m, s3 in
             try m.takeOver()
             for site in onBoth ? m.sites : [m.a] { try s3.replacePassingBucket(on: site) }
             try m.comeBack()
@@ -204,6 +245,20 @@ extension MirrorGateways {
             _ = try await upload.put(part: 1, MemorySource(part))
             return upload.id
         }
+    }
+
+    /// Stores an object, and deletes its chunks behind the gateway's back.
+    fileprivate func putAndLoseData(_ name: [UInt8], on site: SimulatedSite, in mirror: MirrorWorld)
+        throws
+    {
+        try perform(on: site) { try await $0.put(name) }
+        let bucket = StoredBucket(lasting, on: site)
+        for chunk in bucket.object(name)?.extents.flatMap(\.chunks) ?? [] {
+            for member in bucket.members(of: chunk.volume) {
+                member.volume.delete(chunk.key, cookie: chunk.cookie) { _ in }
+            }
+        }
+        try mirror.run(for: second)
     }
 
     fileprivate func replacePassingBucket(on site: SimulatedSite) throws {

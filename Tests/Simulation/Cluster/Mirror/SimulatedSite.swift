@@ -28,6 +28,17 @@ final class SimulatedSite: SiteAccess, @unchecked Sendable {
     var nextCopyDelay: Ticks?
     /// The note in the masters' state.
     var note = SiteNote()
+    /// When the whole site has last restarted; its first leader follows within a second.
+    private var restartedAt: Ticks?
+    /// The other site's generation, if that was a primary within reach at the last restart.
+    private(set) var successorAtRestart: UInt64?
+    private var isAsking = false
+    /// When a check has last found the site with another role than fenced.
+    var unfencedAt: Ticks = 0
+    /// Whether the masters are admitted at the other site.
+    var reachesPartner = true
+    /// The keys that the mirror has ever stored in the volumes with chunks.
+    var copiedChunks: [VolumeID: Set<NeedleKey>] = [:]
     private var services: [Int: (server: Server, intake: CopyIntake, feed: ReplicaFeed)] = [:]
 
     init(_ name: String, _ world: World, _ mirror: MirrorWorld) {
@@ -81,6 +92,127 @@ final class SimulatedSite: SiteAccess, @unchecked Sendable {
     }
 
     func end() { services = [:] }
+
+    // MARK: The role
+
+    /// Restarts all masters and volume servers.
+    func restart() {
+        let other = mirror.partner(of: self)
+        let isKnowable =
+            other.state.role == .primary && other.world.leader != nil
+            && note.valid(in: state).partner != nil
+            && [self, other].allSatisfy { max($0.cutUntil, $0.noiseUntil) <= world.now }
+        successorAtRestart = isKnowable ? other.state.generation : nil
+        restartedAt = world.now
+        world.elect(after: world.pick(100...900) * millisecond)
+        for machine in world.machines {
+            machine.crash()
+            machine.start(after: world.pick(1...900) * millisecond)
+        }
+        mirror.count("restarts of a site")
+    }
+
+    func followsOutage(_ leader: Leader) -> Bool {
+        plant != .restartIsAnElection && restartedAt.map { leader.began - $0 < second } == true
+    }
+
+    func isInDoubt(under leader: Leader) -> Bool {
+        plant != .fenceServesReads
+            && leader.siteMemory.standing.isInDoubt(leader.catalog.site, at: leader.conditions.now)
+    }
+
+    func refusesReads(under leader: Leader) -> Bool {
+        leader.catalog.site.state.role == .fenced && isInDoubt(under: leader)
+    }
+
+    /// Repeats the leader's word to a fenced site's servers, as each real heartbeat does.
+    func renewFence() {
+        guard let leader = world.leader, case let state = leader.catalog.site.state,
+            state.role == .fenced
+        else { return }
+        for server in world.machines.compactMap(\.server) {
+            guard server.connection?.leader === leader, server.host.site.obeyed == state,
+                world.isOpen(from: leader.node, to: server.machine.number)
+            else { continue }
+            server.host.obey(state, isInDoubt: isInDoubt(under: leader))
+        }
+    }
+
+    /// Does what ``PartnerInquiry`` does.
+    func askPartner() {
+        guard !isAsking, reachesPartner, plant != .restartAsksNobody, let leader = world.leader,
+            leader.siteMemory.standing.needsAnswer(leader.catalog.site, at: leader.conditions.now)
+        else { return }
+        isAsking = true
+        _ = mirror.spawn { [self] in
+            try? await keeper().review { _ throws(StepError) in
+                guard travelTime() != nil else { throw StepError(.unreachable, "the link broke") }
+                return try await mirror.partner(of: self).describe()
+            }
+            isAsking = false
+        }
+    }
+
+    // MARK: Reads
+
+    /// What a site that is not the primary promises about a read.
+    enum ReadPromise {
+        /// The read shows every change that was acknowledged before this time.
+        case current(asOf: Ticks)
+        /// The read fails, because all servers know that the other site has taken over.
+        case refusal
+    }
+
+    var servesReads: Bool { world.machines.contains { $0.server?.host.servesReads == true } }
+
+    /// The promise for a read that begins now; `nil` on a primary, and while the lag is unknown.
+    var readPromise: ReadPromise? {
+        switch state.role {
+        case .none, .primary: return nil
+        case .standby:
+            guard mirror.gateways?.checker.hasOneHistory == true, !mirror.ledger.hasSplit
+            else { return nil }
+            return status?.lag.map { .current(asOf: world.now - $0.ticks) }
+        case .fenced:
+            guard !world.register.catalog.site.isPlanned else {
+                return .current(asOf: world.now - Self.switchoverGrace)
+            }
+            let isKnown = world.machines.allSatisfy { $0.storedSite == state }
+            return isKnown ? .refusal : nil
+        }
+    }
+
+    /// For how long a site can serve reads after a switchover that it has not seen the end of.
+    static let switchoverGrace = 30 * second
+
+    /// Invariants 1 and 14: a read of a name keeps the promise under which it began.
+    func checkRead(
+        _ version: NameHistory.Version, in history: NameHistory, of bucket: BucketName,
+        under promise: ReadPromise?
+    ) {
+        guard world.violation == nil else { return }
+        switch promise {
+        case nil: break
+        case .refusal:
+            if state.role == .fenced { mirror.fail(14, "the fenced site \(name) serves a name") }
+        case .current(let time):
+            // The simulated leader does not withhold a deleted bucket, which the lag does not cover.
+            guard bucket == BucketRun.buckets[0], mirror.gateways?.checker.hasOneHistory == true,
+                !mirror.ledger.hasSplit,
+                let floor = history.changes.filter({
+                    $0.outcome == .acknowledged && $0.ended < time
+                })
+                .map(\.began).max()
+            else { return }
+            mirror.count("checked reads of names on a standby")
+            if !history.changes.contains(where: {
+                $0.new == version && $0.mayHaveEffect && $0.ended >= floor
+            }) {
+                mirror.fail(
+                    1, "site \(name) serves version \(version) as of \(time): \(history.changes)")
+            }
+        }
+    }
 
     // MARK: The link
 

@@ -1,7 +1,9 @@
+import BucketMessages
 import Bytes
 import Model
 import ReplicaControl
 
+@testable import BucketStorage
 @testable import Needles
 @testable import Replication
 
@@ -87,6 +89,13 @@ struct SiteChange: Change {
                 copy.apply(to: volume, isRepeated: isRepeated) { result.value = $0.map { _ in } }
                 if case .success = result.value {
                     ledger.checkCopy(of: key, in: volume, over: before)
+                    if site.holdsChunks(volume.id) {
+                        site.copiedChunks[volume.id, default: []].insert(key)
+                    } else if site.holdsNames(volume.id), let needle = server.peek(key, in: volume),
+                        let record = try? NameRecord(stored: needle)
+                    {
+                        site.mirror.gateways?.checker.checkArrival(of: record, in: volume, on: site)
+                    }
                 }
             }
             site.world.tell(
