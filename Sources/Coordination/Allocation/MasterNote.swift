@@ -8,6 +8,8 @@ package enum MasterNote: UInt32, Sendable, CaseIterable {
     case backups = 2
     /// The S3 gateways that have reported.
     case gateways = 3
+    /// One byte while masters that have replaced lost ones wait for volume servers; 0.7 cannot read it.
+    case lostMasters = 4
 
     /// The maximum size of a note in bytes.
     package static let sizeLimit = 128 << 10

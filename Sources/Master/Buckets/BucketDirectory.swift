@@ -17,6 +17,8 @@ struct BucketDirectory {
     var withheld: [VolumeID] = []
     /// Whether the site is fenced and may be out of date, so that it tells the caller nothing.
     var isFenced = false
+    /// Whether servers of lost masters may still bring buckets, so that the caller is denied none.
+    var awaitsLostServers = false
 
     private var table: BucketTable { topology.catalog.buckets }
 
@@ -44,6 +46,23 @@ struct BucketDirectory {
 
     private func requireUnfenced() throws(BucketError) {
         if isFenced { throw BucketError(.notCurrent, SiteState.fenceText) }
+    }
+
+    /// Throws if a bucket that has no names here may have them on a server that has yet to return.
+    func requireKnown(_ bucket: BucketName) throws(BucketError) {
+        guard awaitsLostServers, table[bucket].names.isEmpty else { return }
+        var wasDeleted = false
+        let collection = bucket.namesCollection
+        topology.catalog.forEachRow { row in
+            if row.stage == .deleted, !row.isAbandoned, row.collection == collection {
+                wasDeleted = true
+            }
+        }
+        guard !wasDeleted else { return }
+        throw BucketError(
+            .notCurrent,
+            "the masters were lost, and bucket \(bucket) may be on a server that has not returned: "
+                + "start all volume servers, or create the bucket if it is new")
     }
 
     /// Returns whether the catalog has a volume, or deliberately goes without it.
@@ -97,6 +116,7 @@ struct BucketDirectory {
         guard let id = volumes.names.first, expected == 0 || id == expected, !withheld.contains(id)
         else {
             try requireComplete()
+            try requireKnown(bucket)
             if volumes.names.isEmpty, !volumes.data.isEmpty {
                 guard topology.catalog.site.state.role != .standby else {
                     throw BucketError(

@@ -42,6 +42,7 @@ struct BucketRequests {
         for request: LeaderRequest? = nil, _ body: (BucketDirectory) throws -> R
     ) throws -> R {
         let withheld = request.map(withheldVolumes) ?? []
+        let awaitsServers = request?.isForClients == true && LostMasters(core: core).awaitsServers
         return try core.shared.withLock { shared in
             Result {
                 guard shared.leader?.term != nil else {
@@ -51,7 +52,8 @@ struct BucketRequests {
                     BucketDirectory(
                         topology: shared.topology, isWarmingUp: shared.uploadDelay != nil,
                         withheld: withheld,
-                        isFenced: request?.isForClients == true && shared.refusesReads))
+                        isFenced: request?.isForClients == true && shared.refusesReads,
+                        awaitsLostServers: awaitsServers))
             }
         }.get()
     }
@@ -74,8 +76,12 @@ struct BucketRequests {
         case (_, nil): throw BucketError(.failed, BucketName.rule)
         case (.find, let bucket?):
             return try read(for: request) { try $0.find(bucket, expected: request.volume) }
-        case (.create, let bucket?), (.preview, let bucket?):
-            return try await create(bucket, isPreview: request.action == .preview)
+        case (.create, let bucket?): return try await create(bucket, isPreview: false)
+        case (.preview, let bucket?):
+            // A gateway previews the buckets of `-s3.buckets`, which nobody has asked for just now.
+            let reply = try await create(bucket, isPreview: true)
+            if reply.volume == 0 { try read(for: request) { try $0.requireKnown(bucket) } }
+            return reply
         case (.delete, let bucket?):
             try await exclusively(bucket) { try await delete(bucket, names: request.volume) }
             return LeaderReply()

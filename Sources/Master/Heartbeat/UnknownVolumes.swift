@@ -137,6 +137,8 @@ extension MasterCore {
         guard state.maxVolumeID == 0,
             try await consensus.propose(.succeed(lost)) == .predecessor(lost)
         else { return false }
+        // SeaweedFS's masters had no buckets.
+        if takeoverTime == nil { LostMasters(core: self).begin() }
         logger.notice(
             "this master replaces the lost masters of cluster \(heartbeat.topologyID)",
             metadata: ["server": "\(heartbeat.server.url)"])

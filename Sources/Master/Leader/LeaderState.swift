@@ -33,6 +33,8 @@ struct LeaderState {
     var drainProgress: [DirectoryID: DrainProgress] = [:]
     var evidence = ClientEvidence()
     var buckets = BucketNotes()
+    /// Whether the catalog has replaced a lost one in this term; see ``LostMasters``.
+    var hasLostCatalog = false
     var gateways = Gateways(since: .now)
     var keyQuestions = OpenQuestions()
     /// Whether a commit of the ``GatewayRoster`` is under way, so that reports queue no further ones.

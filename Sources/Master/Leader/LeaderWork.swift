@@ -22,6 +22,7 @@ extension MasterCore {
             group.addTask { await self.clearLegacyMembership(term) }
             group.addTask { await self.updateOutdatedVolumes() }
             group.addTask { await self.trimMemory() }
+            group.addTask { await LostMasters(core: self).watch(term) }
             group.addTask { await SuspectedServers(core: self).watch() }
             var seconds = 0
             // Each iteration adds one "second" to every server's time without a heartbeat. The real
@@ -141,6 +142,7 @@ extension MasterCore {
         while !Task.isCancelled {
             let authority = consensus.raftStatus.authority
             if consensus.state.catalog.authority == authority { return }
+            if consensus.raftStatus.recoveryNumber > 0 { LostMasters(core: self).begin() }
             let result = try? await consensus.propose(.enableCatalog(authority: authority))
             if result == .catalogEnabled {
                 logger.info("the volume catalog is on")

@@ -4,6 +4,7 @@
     dead_disk      a disk with a replica of the names dies under writes, and is replaced
     replaced_disk  status does not blame a replaced disk during a later outage
     lost_masters   the state of all masters is lost
+    late_server    new masters deny no bucket, and create none unasked, while its server may still return
     full           a cluster without a free byte is emptied through S3, and takes puts again
     frozen         one of three servers freezes, and uploads go on with two of three copies
     one_closed     one of three servers is drained, and later full, and uploads go on with two of three copies
@@ -240,6 +241,33 @@ def lost_masters(lab, random):
         check(client.expect(200, "GET", "photos", query={"cors": ""}).all("CORSRule", "AllowedOrigin") == ["*"], "the CORS rule is lost")
 
 
+def late_server(lab, _):
+    lab.start(1)
+    s3 = S3((gateway := lab.gateway()).port)
+    s3.put("photos"), s3.put("photos/a", b"a")
+    (master,), (late,) = lab.masters, lab.servers
+    lab.add(1)
+    cluster_file = lab.servers[1].directory / "cluster.json"
+    lab.wait("the cluster's id", cluster_file.exists)
+    lab.grow("files", "-replication=001")
+    master.words.append("-newCluster")
+    for way in "newCluster", "adopt":
+        gateway.kill(), lab.stop(late), master.kill(), shutil.rmtree(master.directory), master.directory.mkdir()
+        if way == "adopt":
+            lab.offline("raft", "adopt", f"-mdir={master.directory}", f"-from={cluster_file}", f"-address={master.address}")
+        master.start(), lab.await_servers()
+        s3 = S3((gateway := lab.gateway("-buckets=photos")).port)
+        for _ in range(2):
+            lab.wait("the end of the warm-up", lambda s3=s3: s3.expect(200, "GET", ""))
+            s3.expect("ServiceUnavailable", "GET", "photos/a"), s3.expect("ServiceUnavailable", "PUT", "photos/b", b"b")
+            master.kill(), master.start(), lab.await_servers()
+        s3.put("asked"), s3.expect(204, "DELETE", "asked"), s3.expect("NoSuchBucket", "GET", "asked")
+        check(not lab.volumes("s3names_photos"), "the bucket was created anew")
+        lab.join(late)
+        check(lab.wait("the object", lambda s3=s3: s3.get("photos/a")) == b"a", "the object has other bytes")
+    lab.wait("the end of the wait", lambda: s3.expect("NoSuchBucket", "GET", "never"))
+
+
 def take_all_space(directory):
     """Does what another program on the same disk can do."""
     with open(directory / "filler", "ab", buffering=0) as file:
@@ -447,4 +475,4 @@ def migrated(lab, random):
 
 if __name__ == "__main__":
     CAN_MOUNT = enter_private_mounts()
-    run_scenarios("s3-drills", __doc__, [dead_disk, replaced_disk, lost_masters, full, frozen, one_closed, all_replicas, readiness, first_puts, undone, migrated], Site)
+    run_scenarios("s3-drills", __doc__, [dead_disk, replaced_disk, lost_masters, late_server, full, frozen, one_closed, all_replicas, readiness, first_puts, undone, migrated], Site)

@@ -95,6 +95,7 @@ public struct Stored_Allocation: WireMessage {
 }
 
 /// Kind 1 is the SiteNote of sites.proto. Kinds 2 and 3, the backups and the gateways, are JSON.
+/// Kind 4 is the byte 1, while masters that have replaced lost ones wait for volume servers.
 public struct Stored_Note: WireMessage {
     public var kind: UInt32 = 0
     public var content: [UInt8] = []
