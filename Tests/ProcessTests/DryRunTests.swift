@@ -253,7 +253,8 @@ import Testing
         let source = "-dir=\(cluster.directory(0))"
         let blocked = "\(root)/upload.txt/a/"
         let outputs = [
-            ("export", "\(source) -o=\(root)/none/a.tar"), ("export", "\(source) -o=\(blocked)"),
+            ("export", "\(source) -force -o=\(root)/none/a.tar"),
+            ("export", "\(source) -o=\(blocked)"),
             ("index export", "\(source) -o=\(root)/none/a.idx 1"), ("backup", "-dir=\(blocked)"),
             ("download", "-dir=\(blocked) \(fid)"), ("certs", "-dir=\(blocked) a.test"),
             ("scaffold", "-output=\(blocked)"),
@@ -272,7 +273,8 @@ import Testing
         try preview("index export", "\(data) -offsetBytes=4", says: "a_1.idx: would be")
         try preview("index export", "\(data) -collection=b", says: "b_2.idx: would be")
         try preview("index export", "\(data) -collection=x", says: "has no volume", code: 1)
-        try preview("export", "\(data) -o=\(root)/files/", says: "would be exported")
+        try preview("export", "\(data) -o=\(root)/files/", says: "may be out of date", code: 1)
+        try preview("export", "\(data) -force -o=\(root)/files/", says: "would be exported")
         try preview("certs", "-dir=\(root)/certs a.test", says: "a.test: would be created")
         try preview("scaffold", "-output=\(root)/etc", says: "weed.toml: would be created")
         let node = try #require(
