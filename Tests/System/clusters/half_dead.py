@@ -240,7 +240,7 @@ class Cell:
         """Checks the leader and its report, at a time when requests have been succeeding for a while."""
         leader = self.lab.leader()
         report = json.loads(fetch("GET", f"http://{leader.host}:{MASTER_PORT}/cluster/report").body)
-        self.expect(not report["healthy"], f"status is healthy during the fault {fault}")
+        self.expect(any(trouble["effect"] != "note" for trouble in report["troubles"]), f"status is healthy during the fault {fault}")
         self.expect(report["clients"]["puts"]["state"] != "fail", f"status says that puts fail: {report['clients']}")
         self.expect(report["clients"]["gets"]["state"] != "fail", f"status says that gets fail: {report['clients']}")
         self.leaders.append(leader.host)
