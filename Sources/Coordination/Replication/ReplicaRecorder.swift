@@ -49,6 +49,7 @@ struct ReplicaRecorder: Sendable {
             var new = ReplicaFile(directory: directory, wasActive: true)
             new.epoch = epoch
             new.peers = activation.peers
+            new.recordsEveryChange = activation.recordsEveryChange
             new.goal = activation.goal?.stored ?? 0
             new.hasUsedEpochs =
                 activation.mode == .epochs

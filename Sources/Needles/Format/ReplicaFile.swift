@@ -25,6 +25,8 @@ package struct ReplicaFile: Sendable, Equatable {
     ///
     /// Only a writer that uses ``Volume/syncReplicaFile()`` keeps this flag, so it also shows that.
     package var hasUsedEpochs = false
+    /// Whether a change without effect gets a record too, which shows a later merge that it was made.
+    package var recordsEveryChange = false
     /// `host:port` of other members; those that do not fit into the file are left out.
     package var peers: [String] = []
     /// What an encoded volume must survive, in the form that the leader gave; 0 for a plain one.
@@ -55,6 +57,7 @@ package struct ReplicaFile: Sendable, Equatable {
         self.directory = directory
         wasActive = flags & 1 != 0
         hasUsedEpochs = flags & 4 != 0
+        recordsEveryChange = flags & 8 != 0
         if flags & 2 != 0 {
             goal = buffer.getInteger(at: ReplicaFile.length - 2, as: UInt16.self) ?? 0
         }
@@ -70,7 +73,8 @@ package struct ReplicaFile: Sendable, Equatable {
     func bytes(lastAppend: UInt64) -> [UInt8] {
         // The goal comes last, behind a zero that ends the list of peers.
         let room = ReplicaFile.length - 4 - (goal == 0 ? 0 : 3)
-        let flags: UInt8 = (wasActive ? 1 : 0) | (goal == 0 ? 0 : 2) | (hasUsedEpochs ? 4 : 0)
+        var flags: UInt8 = (wasActive ? 1 : 0) | (goal == 0 ? 0 : 2) | (hasUsedEpochs ? 4 : 0)
+        if recordsEveryChange { flags |= 8 }
         var body = ByteBuffer(capacity: room)
         body.writeMultipleIntegers(
             ReplicaFile.magic, directory, epoch, lastAppend, flags)
@@ -109,6 +113,10 @@ final class ReplicaFileStore: Sendable {
 extension Volume {
     /// The cached content of the replica file; `nil` if the volume has none.
     package var replicaFile: ReplicaFile? { replicaFileStore.content.withLock { $0 } }
+
+    var recordsEveryChange: Bool {
+        replicaFileStore.content.withLock { $0?.recordsEveryChange ?? false }
+    }
 
     /// Makes the stored epoch durable; this precedes the first change or compaction in that epoch.
     ///

@@ -67,6 +67,8 @@ extension CommitBatch {
         case write(Operation.Write, WriteReceipt)
         /// A delete, and the size of the deleted record.
         case delete(Operation.Delete, UInt32)
+        /// A delete that has found no file, and whose answer waits for its tombstone all the same.
+        case refusedDelete(Operation.Delete, NeedleError)
         case copy(@Sendable (Result<Void, NeedleError>) -> Void)
 
         func complete(_ failure: NeedleError?) {
@@ -75,6 +77,8 @@ extension CommitBatch {
                 write.completion(failure.map { .failure($0) } ?? .success(receipt))
             case .delete(let delete, let size):
                 delete.completion(failure.map { .failure($0) } ?? .success(size))
+            case .refusedDelete(let delete, let error):
+                delete.completion(.failure(failure ?? error))
             case .copy(let completion): completion(failure.map { .failure($0) } ?? .success(()))
             }
         }

@@ -82,7 +82,8 @@ extension CommitBatch {
             old.name.map({ String(buffer: $0) }) == write.content.name,
             old.mime.map({ String(buffer: $0) }) == write.content.mime,
             old.pairs.map({ String(buffer: $0) }) == write.content.pairs,
-            write.content.lastModified == nil || write.content.lastModified == old.lastModified
+            write.content.lastModified == nil || write.content.lastModified == old.lastModified,
+            !volume.recordsEveryChange
         else { return nil }
         return WriteReceipt(
             recordSize: entry.size, checksum: write.checksum, isUnchanged: true)

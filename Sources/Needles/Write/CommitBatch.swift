@@ -331,7 +331,7 @@ struct CommitBatch: ~Copyable {
 
     private mutating func stage(_ delete: Operation.Delete) throws(NeedleError) {
         guard let old = try existing(delete.key), !old.entry.isDeleted else {
-            throw .notFound(volume.id, delete.key)
+            return try stageWithoutFile(delete)
         }
         // As with a write, a postponed delete is refused if the file has changed in the meantime.
         if let fetched = delete.baseRecord { try checkOrder(fetched, old.entry) }
@@ -361,6 +361,17 @@ struct CommitBatch: ~Copyable {
         try markHistory(.witnessed)
         try appendDelete(delete.key, cookie: delete.cookie, of: old.entry)
         pending.append(.delete(delete, size))
+    }
+
+    /// Refuses the delete of an absent file, after its tombstone if the volume records every change.
+    private mutating func stageWithoutFile(_ delete: Operation.Delete) throws(NeedleError) {
+        let absence = NeedleError.notFound(volume.id, delete.key)
+        // A tombstone with key 0 and cookie 0 would look like unused space.
+        guard volume.recordsEveryChange, delete.key != 0 || delete.cookie != 0 else {
+            throw absence
+        }
+        try appendDelete(delete.key, cookie: delete.cookie, of: nil)
+        pending.append(.refusedDelete(delete, absence))
     }
 
     /// Says where the next records come from, if the volume keeps history and that has changed.

@@ -1,5 +1,5 @@
 package import Bytes
-import Model
+package import Model
 import Locks
 
 /// The reads and writes with which a mirror copies a volume from one site to the other.
@@ -75,6 +75,26 @@ extension Volume {
             position += data.length(size: header.size)
         }
         return position <= end ? (states.values.sorted { $0.key < $1.key }, position) : nil
+    }
+
+    /// Returns those of `keys` that have a record or a tombstone from `offset` of the data file on.
+    ///
+    /// Blocks, and reads every header from there, because the index has no place for a tombstone.
+    package func keys(among keys: Set<NeedleKey>, recordedFrom offset: UInt64) throws(NeedleError)
+        -> Set<NeedleKey>
+    {
+        let (generation, end) = state.withLock { ($0.generation, $0.end) }
+        var reader = HeaderReader(data: generation.data, length: end)
+        var position = offset
+        var found = Set<NeedleKey>()
+        while let header = try reader.header(at: position), header.isPlausible {
+            if keys.contains(header.id) { found.insert(header.id) }
+            position += generation.data.length(size: header.size)
+        }
+        guard position == end else {
+            throw .damaged(id, offset: position, expected: "a record", found: "none")
+        }
+        return found
     }
 
     /// Returns the cookie of a live or deleted file, and the last Unix second before it expires.

@@ -125,7 +125,7 @@ extension MasterCommand {
         return changes.contains {
             switch $0 {
             case .replaceChoice: true
-            case .put(let row): row.keepsOneCopy
+            case .put(let row): row.keepsOneCopy || row.resumption?.end != nil
             default: false
             }
         }

@@ -14,6 +14,7 @@ enum Excuse: String, CaseIterable {
     case misdatedVersion = "Misdated version"
     case compactedDelete = "Compacted delete"
     case lostRange = "Lost range beside a restored disk"
+    case twoRestoredDisks = "Late replica beside two restored disks"
     case restoredCatalog = "Restored catalog"
     case staleTail = "Tail from a stale replica"
     case shardsDeletedMeanwhile = "Shards deleted meanwhile"
@@ -42,7 +43,7 @@ enum Excuse: String, CaseIterable {
         case .adoption, .compactedDelete, .lostJournal: 0.1
         case .foreignFile, .mergeByClocks: 0.04
         case .damageBesideFailedWrite, .faultAfterVerification, .unfinishedCopy: 0.025
-        case .changeWithoutEpoch, .misdatedVersion, .unidentifiedDamage: 0.01
+        case .changeWithoutEpoch, .misdatedVersion, .twoRestoredDisks, .unidentifiedDamage: 0.01
         case .damagedTail, .deniedObject, .failedChange, .lostRange, .removedMember,
             .restoredCatalog,
             .shardsDeletedMeanwhile:
@@ -60,9 +61,15 @@ enum Excuse: String, CaseIterable {
 }
 
 extension World {
-    /// Counts an excuse against its bound.
     func apply(_ excuse: Excuse, toKey key: Int, of id: VolumeID) {
         tell("\"\(excuse.rawValue)\" excuses key \(key) of volume \(id)")
+        claim(excuse)
+    }
+
+    /// Counts an excuse against its bound, and fails a run whose faults must not need any.
+    func claim(_ excuse: Excuse) {
         coverage.note(excuse, in: seed)
+        guard hasOnlyOutages else { return }
+        fail(1, "power cuts, partitions and wrong clocks alone need \"\(excuse.rawValue)\"")
     }
 }

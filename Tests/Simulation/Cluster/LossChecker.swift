@@ -185,6 +185,14 @@ final class LossChecker {
             let state = try? machine.server?.volumes[id]?.keyState(NeedleKey(loss.key + 1))
             if state?.fingerprint == KeyState.unknownFingerprint { return .unidentifiedDamage }
         }
+        if isSaved, let history = world.oracle.volumes[id],
+            let resumption = history.row?.resumption,
+            resumption.hadTwoMembers,
+            resumption.late.contains(where: { world.machine(with: $0) === machine }),
+            history.rollbacks.values.count(where: { $0 >= loss.promise.change.began }) > 1
+        {
+            return .twoRestoredDisks
+        }
         if isSaved, loss.isMerge, let winner = loss.replacement,
             let excuse = world.merges.excuse(
                 for: winner, key: loss.key, of: id, over: loss.promise.change.began,

@@ -15,7 +15,6 @@ final class MergeLog {
         let isMember: Bool
         /// Whether its stored epoch is from masters that have lost their state, and so shows no order.
         let hasForeignEpoch: Bool
-        let hasStoredEpoch: Bool
         let isIncomplete: Bool
         let rolledBackAt: Ticks?
     }
@@ -25,6 +24,8 @@ final class MergeLog {
         let participants: [Participant]
         let usesEpochs: Bool
         let takesLatest: Bool
+        /// In the merge of a late replica, the keys that the member has recorded since it went on.
+        let keptKeys: Set<NeedleKey>?
     }
 
     private struct Opening {
@@ -77,18 +78,25 @@ final class MergeLog {
                 hasForeignEpoch: status.storedEpoch != 0
                     && ReplicaEvidence.storedEpoch(
                         status, authority: world.register.catalog.authority) == nil,
-                hasStoredEpoch: status.storedEpoch != 0, isIncomplete: status.isIncomplete,
+                isIncomplete: status.isIncomplete,
                 rolledBackAt: history.rollbacks[server.machine.directory])
         }
         if plan.rule != .mirror { world.coverage.count("merges") }
         world.tell(
             "the replicas of volume \(id) date their keys \(participants.map { $0.times.map { $0 ?? 0 } })"
         )
+        let keys = Set((1...History.keyCount).map { NeedleKey($0) })
+        let keptKeys = plan.keepsOwnFrom.map { offset -> Set<NeedleKey> in
+            server.outage.bypassed {
+                (try? server.volumes[id]?.keys(among: keys, recordedFrom: offset)) ?? []
+            }
+        }
         merges[id, default: []].append(
             Merge(
                 began: world.now, participants: participants,
                 usesEpochs: history.row?.mode == .epochs,
-                takesLatest: plan.rule != .mirror || participants.last?.isIncomplete == true))
+                takesLatest: plan.rule != .mirror || participants.last?.isIncomplete == true,
+                keptKeys: keptKeys))
     }
 
     /// Returns why a merge preferred `winner` to a change that began at `began`.
@@ -104,6 +112,16 @@ final class MergeLog {
             guard !right.isEmpty, wrong.contains(where: { $0.contents[key] == winner }) else {
                 continue
             }
+            if let kept = merge.keptKeys {
+                // A late replica costs no change unless a disk has gone back to a time before it.
+                guard merge.participants.contains(where: { ($0.rolledBackAt ?? -1) >= began })
+                else { continue }
+                // A repair has appended the restored member's old version again.
+                if kept.contains(NeedleKey(key + 1)), merge.participants[0].contents[key] == winner
+                {
+                    return .misdatedVersion
+                }
+            }
             if right.allSatisfy(\.isIncomplete),
                 wrong.contains(where: { ($0.rolledBackAt ?? -1) >= began && !$0.isIncomplete })
             {
@@ -115,13 +133,8 @@ final class MergeLog {
             if right.contains(where: { $0.times[key] == nil }),
                 right.allSatisfy({ ($0.times[key] ?? .min) <= won })
             {
-                // A snapshot from before its first epoch looks like a current replica that has lost its state file.
-                let isUndated = wrong.contains {
-                    $0.contents[key] == winner && !$0.hasStoredEpoch
-                        && ($0.rolledBackAt ?? -1) >= began
-                }
                 let isShown =
-                    merge.usesEpochs && !isUndated
+                    merge.usesEpochs
                     && merge.participants.allSatisfy { $0.isMember && !$0.hasForeignEpoch }
                 if isShown { continue }
                 return .compactedDelete

@@ -114,6 +114,14 @@ enum Plant: String, CaseIterable, Sendable {
     case diskServer
     /// A late member is merged although the others have vacuumed their deletes.
     case lateMerge
+    /// A late replica is merged although two members have gone on without it.
+    case failedLateChange
+    /// The merge of a late replica goes by append times alone.
+    case lateClock
+    /// A change without effect leaves no record while a replica is late.
+    case unrecordedChange
+    /// A member without a stored epoch takes part in a merge.
+    case undatedSnapshot
     /// Heartbeats hide that a replica cannot write.
     case hiddenReadOnly
     /// The leader forgets that a volume was healthy when its job began.
@@ -308,6 +316,10 @@ extension World {
             status.base = register.catalog[id]?.encodings.listed.last?.encoding
         }
         if plant == .outdatedMember { status.hasUsedEpochs = false }
+        if plant == .undatedSnapshot, status.storedEpoch == 0 {
+            status.storedEpoch =
+                register.catalog.authority &+ (register.catalog[id]?.memberEpoch ?? 0)
+        }
         if plant == .objectStatus { status.objectFault = nil }
         if plant == .witness { status.isWitness = true }
         if plant == .health { status.hasUnreplicatedChanges = false }
@@ -397,6 +409,14 @@ extension World {
             rebase.acceptsLoss = true
             directive.action = .rebase(rebase)
         }
+        if plant == .lateClock, case .reconcile(var plan) = directive.action {
+            plan.keepsOwnFrom = nil
+            directive.action = .reconcile(plan)
+        }
+        if plant == .unrecordedChange, case .activate(var activation) = directive.action {
+            activation.recordsEveryChange = false
+            directive.action = .activate(activation)
+        }
         if plant == .rebaseEpoch, case .rebase = directive.action {
             directive.epoch = server.status(directive.volume)?.epoch ?? 0
         }
@@ -478,9 +498,19 @@ extension World {
         plantRetirement(in: &row, by: proposer)
         if plant == .namedReplication { row.keepsOneCopy = false }
         if plant == .lostResumption { row.resumption = nil }
-        if plant == .lateMerge {
-            let vacuumed = row.members.map { Resumption.dataFile(in: $0, revision: 1) }
-            row.resumption?.dataFiles = vacuumed
+        if plant == .lateMerge, let known = register.catalog[row.id]?.resumption,
+            row.resumption?.dataFiles == []
+        {
+            row.resumption?.dataFiles = known.dataFiles.map { $0 &+ 1 }
+        }
+        if plant == .failedLateChange, row.resumption?.hadTwoMembers == true,
+            let member = row.members.first,
+            let volume = machine(with: member)?.server?.volumes[row.id]
+        {
+            row.resumption?.dataFiles = [
+                Resumption.dataFile(in: member, revision: volume.info.compactRevision)
+            ]
+            row.resumption?.end = volume.info.size
         }
         if plant == .ruleReplication, proposer.scheduler.running[row.id]?.followsRule == true,
             let replication = proposer.catalog.rules.rule(for: row.collection)?.replication

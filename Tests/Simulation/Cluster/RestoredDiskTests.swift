@@ -34,6 +34,8 @@ import Testing
     }
 
     /// After a vacuum, a merge could bring deleted files back, so an operator has to decide.
+    ///
+    /// Beside two restored members, the overwrite looks like one that failed, and is only saved.
     @Test(arguments: [1, 2], [false, true])
     func aLateMemberKeepsWhatTheRestoredOnesLack(others: Int, isVacuumed: Bool) {
         let plants: [Plant] = isVacuumed ? [.resumption, .lateMerge] : [.resumption]
@@ -54,17 +56,25 @@ import Testing
             if isVacuumed {
                 try world.expect(world.contents(id, on: 3) == own, "the overwrite")
                 try world.expect(world.health(of: id)?.has(.uniqueFiles) == true, "its report")
-            } else {
+            } else if others == 1 {
                 try world.waitForOrder(id)
                 try world.expect(world.contents(id, on: 0)?[0] == own?[0], "the merged overwrite")
+            } else {
+                try world.waitForOrder(id)
+                try world.expect(
+                    world.machines[3].hasSaved(History.keyCount, of: id), "the saved overwrite")
+                try world.expect(
+                    world.coverage.excusedKeys[.twoRestoredDisks] == 1, "the documented exception")
             }
         }
     }
 
     /// The snapshot is taken while the server runs, so only the vacuum's own epoch tells it apart.
-    @Test func aRestoredMemberDoesNotReviveVacuumedDeletes() {
-        World.play(racks: [2], catching: [.outdatedMember]) { world in
+    @Test(arguments: [true, false]) func aRestoredMemberDoesNotReviveVacuumedDeletes(hasEpoch: Bool)
+    {
+        World.play(racks: [2], catching: [hasEpoch ? .outdatedMember : .undatedSnapshot]) { world in
             let id = try world.makeVolume(1, on: [0, 1])
+            if !hasEpoch { try world.machines[1].disk.remove(world.machines[1].paths(id).replica) }
             world.machines[1].takeBackup()
             try world.delete(0, in: id, on: 0)
             try world.perform(.vacuum(threshold: 0, isAutomatic: false), for: id)

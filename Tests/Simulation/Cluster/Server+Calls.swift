@@ -47,9 +47,7 @@ extension Server {
             let id = directive.volume
             if case .reconcile(let plan) = directive.action, status(id)?.epoch == directive.epoch {
                 world.merges.note(plan, of: id, at: self)
-                if plan.rule != .mirror {
-                    world.buckets?.losses.noteMerge(of: id, from: plan.sources, at: self)
-                }
+                if plan.rule != .mirror { world.buckets?.losses.noteMerge(of: id) }
                 if plan.savesDisplaced { merging.insert(id) } else { merging.remove(id) }
             }
             do throws(StepError) {

@@ -36,6 +36,11 @@ enum Disturbance: CaseIterable, Sendable {
         .crash, .powerCut, .outage, .election, .mastersDown, .gracefulStop, .move, .vacuum,
         .balance, .stop, .encode, .decode, .reencode, .verifyShards,
     ]
+    /// Power cuts, partitions and wrong clocks.
+    static let outages: [Disturbance] = [
+        .powerCut, .outage, .outage, .election, .mastersDown, .partition, .oneWayPartition, .loss,
+        .clockStep, .clockStep,
+    ]
 
     var weight: Int {
         switch self {
@@ -52,6 +57,10 @@ enum Disturbance: CaseIterable, Sendable {
 extension World {
     /// Each run leaves many kinds out, so that those which remain meet often.
     func chooseDisturbances() {
+        guard !hasOnlyOutages else {
+            disturbances = Disturbance.outages
+            return coverage.count("seeds with outages only")
+        }
         let share = [25, 50, 80][pick(0...2)]
         // Operators' faults end many guarantees, so most runs with an aim go without them.
         let hasOperatorFaults = aim == nil || chance(25)
@@ -206,7 +215,7 @@ extension World {
             server.receiveWithoutEpoch(operation) { [self] _ in oracle.end(operation) }
         case .outage:
             for holder in machines where holder.has(id) && holder.server?.isAlive == true {
-                holder.crash()
+                if hasOnlyOutages { holder.cutPower() } else { holder.crash() }
                 holder.start(after: faultDuration)
             }
         default: return injectOnDisk(fault, id, machine, duration)

@@ -96,7 +96,7 @@ extension World {
             row.members.count >= row.replication.copies
         {
             tell("a removed member explains the divergence of volume \(row.id)")
-            return coverage.note(.removedMember, in: seed)
+            return claim(.removedMember)
         }
         fail(
             5, "members are reported as diverged although a change explains it: \(describe(row.id))"

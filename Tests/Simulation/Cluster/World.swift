@@ -59,6 +59,8 @@ final class World: @unchecked Sendable {
     var takeovers: [VolumeID: Takeover] = [:]
     /// Only processes, machines and the network fail, so no volume may need an operator.
     private(set) var hasOnlyCrashes = false
+    /// The only faults are ``Disturbance/outages``, so no ``Excuse`` may apply.
+    var hasOnlyOutages = false
     var needsOperator = false
     var lastDisturbance: Ticks = 0
     var isFaulty = true
@@ -143,6 +145,7 @@ final class World: @unchecked Sendable {
             try run { now >= faultTime && timeline.events >= World.leastEvents }
             isFaulty = false
             try settle()
+            hasOnlyOutages = false
             try divergeOnce()
         }
     }
@@ -182,7 +185,8 @@ final class World: @unchecked Sendable {
             aim = Aim(seed: seed / 2, inErasure: false)
         }
         hasOnlyCrashes = plant == nil && aim == nil && chance(25)
-        if plant == nil, !hasOnlyCrashes, chance(15) { syncMode = .none }
+        hasOnlyOutages = plant == nil && rules == nil && !hasErasure && seed % 8 == 5
+        if plant == nil, !hasOnlyCrashes, chance(15), !hasOnlyOutages { syncMode = .none }
         if chance(40) { rememberedVersions = pick(1...3) }
         settings.repairDelay = chance(15) ? nil : .seconds(pick(2...20))
         if hasOnlyCrashes { settings.repairDelay = .seconds(900) }

@@ -136,6 +136,7 @@ package struct VolumeRow: Sendable, Hashable {
             resumption?.late.removeAll { $0 == directory }
             if resumption?.late.isEmpty == true { resumption = nil }
             guard self[directory] != newValue else { return }
+            if self[directory] == .member { resumption?.noteDeparture(of: directory) }
             replicas.removeAll { $0.directory == directory }
             guard let newValue else { return }
             replicas.append(CatalogReplica(directory, newValue))

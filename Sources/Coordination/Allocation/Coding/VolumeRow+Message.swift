@@ -100,6 +100,7 @@ extension Resumption {
             $0.lateMarks = late.map(\.bits)
             $0.epoch = epoch
             $0.dataFiles = dataFiles
+            if let end { $0.end = end }
             guard let digest else { return }
             $0.digest.sum = digest.sum
             $0.digest.files = digest.files
@@ -109,7 +110,7 @@ extension Resumption {
     fileprivate init(_ message: Stored_Resumption) {
         self.init(
             late: message.lateMarks.map(DirectoryID.init(bits:)), epoch: message.epoch,
-            dataFiles: message.dataFiles)
+            dataFiles: message.dataFiles, end: message.hasEnd ? message.end : nil)
         guard message.hasDigest else { return }
         digest = ReplicaDigest(sum: message.digest.sum, files: message.digest.files)
     }

@@ -56,10 +56,13 @@ struct ReplicaEvidence {
     /// Returns whether a restarted member has stored an older epoch than an intact other member.
     ///
     /// The other one began its epoch with every earlier change, and this one has taken none since.
+    /// A member without any epoch counts as older, because it may be a snapshot from before its first.
     func isOutdated(_ member: ObservedReplica, beside others: [ObservedReplica]) -> Bool {
-        guard set.row.mode == .epochs, let status = member.status, status.hasUsedEpochs,
-            !status.isWitness, let own = Self.storedEpoch(status, authority: set.authority)
-        else { return false }
+        guard set.row.mode == .epochs, let status = member.status, !status.isWitness else {
+            return false
+        }
+        let stored = status.hasUsedEpochs ? Self.storedEpoch(status, authority: set.authority) : nil
+        guard let own = status.storedEpoch == 0 ? 0 : stored else { return false }
         return others.compactMap(\.status).contains {
             !$0.isIncomplete && (Self.storedEpoch($0, authority: set.authority) ?? 0) > own
         }
@@ -148,9 +151,10 @@ extension Resumption {
             [.excluded, .redundant].contains($0.role)
                 && evidence.provesStale($0.directory, $0.observed)
         }
+        let intact = set.responsive.filter { $0.status?.isIncomplete == false }
         self.init(
             late: (set.missing + stale).map(\.directory), epoch: evidence.newestStoredEpoch,
-            dataFiles: set.responsive.map(\.dataFile))
+            dataFiles: intact.map(\.dataFile), end: intact.count == 1 ? intact[0].info.size : nil)
     }
 }
 

@@ -106,16 +106,29 @@ struct ContentChoice {
             members.filter(\.isIncomplete), into: content, .mergeLater, fence.epoch)
     }
 
+    /// Merges a late replica into the member that went on without it, whose changes since then win.
+    func mergeLateReplica(_ fence: Fence) async throws(StepError) -> Content {
+        guard let resumption = set.row.resumption, resumption.awaitsMerge,
+            let member = fence.members.first(where: {
+                resumption.dataFiles.contains($0.replica.dataFile) && $0.replica.isWitness
+            })
+        else { throw StepError(.stale, "the members of volume \(set.id) have changed") }
+        let late = fence.replicas.filter { $0.replica.server.key == change.mergeSource }
+        return try await merge(
+            late, into: (member, false), .merge, fence.epoch, keepsOwnFrom: resumption.end)
+    }
+
     /// Returns the content after a merge with `others`, which is skipped if they all equal it.
     private func merge(
-        _ others: [Fenced], into content: Content, _ rule: Reconciliation.Rule, _ epoch: Epoch
+        _ others: [Fenced], into content: Content, _ rule: Reconciliation.Rule, _ epoch: Epoch,
+        keepsOwnFrom: UInt64? = nil
     ) async throws(StepError) -> Content {
         var base = content.source
         let sources = others.filter { $0.directory != base.directory }
         guard sources.contains(where: { $0.digest != base.digest }) else { return content }
         let plan = Reconciliation(
             rule, sources: sources.compactMap { $0.replica.peer(fence: epoch) },
-            savesDisplaced: true)
+            savesDisplaced: true, keepsOwnFrom: keepsOwnFrom)
         try await job.reconcile(base.replica, by: plan, in: epoch)
         base.digest = try await job.direct(base.replica, .fence(resetsChanges: false), epoch: epoch)
             .digest

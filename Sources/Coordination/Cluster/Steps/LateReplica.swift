@@ -27,7 +27,7 @@ struct LateReplica {
         self.resumption = resumption
     }
 
-    /// Lists the replica as stale, after merging any changes of its own; returns whether it could.
+    /// Lists the replica as stale, once its own changes are merged or saved; returns whether it could.
     mutating func settle() async throws(StepError) -> Bool {
         try await job.prepare([replica])
         let reply = try await fence()
@@ -36,8 +36,12 @@ struct LateReplica {
         // The members began their later epoch with every change of this replica.
         let isOutdated = reply.status.hasUsedEpochs && epoch > 0 && epoch < resumption.epoch
         if reply.digest != resumption.digest, !isOutdated {
-            guard isMergeable(storedEpoch: epoch) else { return false }
-            try await merge()
+            guard isComparable(storedEpoch: epoch),
+                resumption.hadTwoMembers || resumption.awaitsMerge
+            else { return false }
+            // A member that went on alone may have been rolled back, and lack acknowledged changes.
+            if !resumption.hadTwoMembers { try await merge() }
+            try await saveOwnVersions()
         }
         try await job.update { [set, replica] row throws(StepError) in
             guard row.mode == set.row.mode,
@@ -49,8 +53,8 @@ struct LateReplica {
         return true
     }
 
-    /// Returns whether neither side has dropped a tombstone that the merge needs.
-    private func isMergeable(storedEpoch: Epoch) -> Bool {
+    /// Returns whether neither side has dropped a tombstone, so that every difference has a record.
+    private func isComparable(storedEpoch: Epoch) -> Bool {
         guard let member = set.members.first(where: { resumption.dataFiles.contains($0.dataFile) }),
             set.row.mode == .epochs, set.isActive, replica.status?.damagedFiles == 0,
             !set.row.isStranded(replica),
@@ -61,11 +65,15 @@ struct LateReplica {
             || replica.info.compactRevision <= member.info.compactRevision
     }
 
-    /// Gives the members the replica's later changes, and saves aside its versions that have lost.
+    /// Gives the members the replica's later changes of the keys that they have not changed since.
     private mutating func merge() async throws(StepError) {
         guard try await hasUniqueFiles() else { return }
         try await job.reconfigureBeforeStep(
             MemberChange(merges: true, mergeSource: replica.server.key, isLateMerge: true))
+    }
+
+    /// Makes the replica equal to the members, and saves aside the versions that only it has.
+    private func saveOwnVersions() async throws(StepError) {
         guard try await hasUniqueFiles() else { return }
         // The replica may be days behind, so the members take changes while it catches up.
         let mirror = Reconciliation(.mirror, sources: peers, savesDisplaced: true)

@@ -31,7 +31,7 @@ extension Reconfiguration {
             Activation(
                 mode: row.mode, replication: setting,
                 peers: urls.filter { $0 != member.server.url }, goal: row.encodings.goal,
-                currentFor: currentFor)
+                currentFor: currentFor, recordsEveryChange: row.resumption?.awaitsMerge == true)
         }
     }
 

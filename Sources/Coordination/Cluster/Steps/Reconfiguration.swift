@@ -144,7 +144,7 @@ struct Reconfiguration: Sendable {
         guard set.row.mode == .epochs, set.isActive, late.map({ set.isLate($0.directory) }) == true
         else { throw StepError(.stale, "the members of volume \(id) have changed") }
         let fence = try await fenceReplicas()
-        try await install(reconcile(fence, to: choice.merge(fence)), after: fence)
+        try await install(reconcile(fence, to: choice.mergeLateReplica(fence)), after: fence)
     }
 
     private func merge() async throws(StepError) {

@@ -58,7 +58,7 @@ struct DifferenceCopier {
     ///
     /// A tie goes to a delete, then to the larger content hash, so every replica makes the same
     /// choice.
-    private static func latest(_ row: ReplicaDiff.Row) -> Int? {
+    static func latest(_ row: ReplicaDiff.Row) -> Int? {
         func rank(_ state: Key) -> (UInt64, Int, UInt64) {
             (state.appendTime, state.isDeleted ? 1 : 0, state.content ?? 0)
         }

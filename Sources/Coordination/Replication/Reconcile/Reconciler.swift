@@ -41,11 +41,19 @@ struct Reconciler {
         let round =
             rule == .mirror ? try await follower?.begin(from: sources, access, &copier) : nil
         let needsComparison = round?.hasFollowed != true || sources[0].fence != nil
+        var lateChanges = reconciliation.keepsOwnFrom.map {
+            LateChanges(access, keepingOwnFrom: $0)
+        }
         while needsComparison, var rows = try await diff.next() {
+            if lateChanges != nil {
+                try await lateChanges?.add(rows, to: &copier)
+                continue
+            }
             if rule == .mergeLater { rows = rows.map { $0.keepingChanges(after: lastAppend) } }
             // An incomplete source may have lost records, so merge with it instead of mirroring it.
             try await copier.copy(rows, takesLatest: rule != .mirror || diff.hasIncompletePeer)
         }
+        try await lateChanges?.flush(to: &copier)
         let healed = try await heal(from: sources, readsAll: false).files
         let volume = access.volume
         if rule == .mirror, sources[0].fence != nil, !diff.hasIncompletePeer {

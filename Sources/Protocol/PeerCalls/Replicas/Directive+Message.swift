@@ -38,7 +38,8 @@ extension Directive {
                     replication: message.hasReplication ? ReplicaPlacement(stored: stored) : nil,
                     peers: message.urls,
                     goal: ProtectionGoal(stored: UInt16(clamping: message.goal)),
-                    currentFor: .microseconds(message.currentMicros)))
+                    currentFor: .microseconds(message.currentMicros),
+                    recordsEveryChange: message.recordsEveryChange))
         case .standBy:
             action = .standBy(
                 Standby(
@@ -47,7 +48,9 @@ extension Directive {
         case .reconcile:
             let rule = try known(Reconciliation.Rule(message: message.rule), "rule")
             action = .reconcile(
-                Reconciliation(rule, sources: sources, savesDisplaced: message.savesDisplaced))
+                Reconciliation(
+                    rule, sources: sources, savesDisplaced: message.savesDisplaced,
+                    keepsOwnFrom: message.hasKeepsOwnFrom ? message.keepsOwnFrom : nil))
         case .prepare: action = .prepare
         case .heal: action = .heal(from: sources, readsAll: message.readsAll)
         case .compare: action = .compare(with: sources, onlyUnhealed: message.onlyUnhealed)
@@ -86,6 +89,7 @@ extension Directive {
             message.urls = activation.peers
             message.mode = UInt32(activation.mode.rawValue)
             message.currentMicros = activation.currentFor.micros
+            message.recordsEveryChange = activation.recordsEveryChange
             message.goal = UInt32(activation.goal?.stored ?? 0)
             if let wanted = activation.replication { message.replication = UInt32(wanted.stored) }
         case .standBy(let standby):
@@ -99,6 +103,7 @@ extension Directive {
             sources = reconciliation.sources
             message.rule = UInt32(reconciliation.rule.rawValue)
             message.savesDisplaced = reconciliation.savesDisplaced
+            if let offset = reconciliation.keepsOwnFrom { message.keepsOwnFrom = offset }
         case .prepare: code = .prepare
         case .heal(let peers, let readsAll):
             code = .heal

@@ -94,11 +94,14 @@ package struct Activation: Sendable, Hashable {
     package var goal: ProtectionGoal?
     /// The ``DirectiveReply/currentFor`` of the witness whose content the members have.
     package var currentFor: Duration
+    /// Whether changes without effect need a record, for ``Reconciliation/keepsOwnFrom``.
+    package var recordsEveryChange: Bool
 
     package init(
         mode: VolumeMode, replication: ReplicaPlacement?, peers: [String],
-        goal: ProtectionGoal? = nil, currentFor: Duration = .zero
+        goal: ProtectionGoal? = nil, currentFor: Duration = .zero, recordsEveryChange: Bool = false
     ) {
+        self.recordsEveryChange = recordsEveryChange
         self.currentFor = currentFor
         self.goal = goal
         self.mode = mode
@@ -169,8 +172,14 @@ package struct Reconciliation: Sendable, Hashable {
     package var sources: [ReplicaPeer]
     /// Whether to back up the live records that reconciliation replaces or deletes.
     package var savesDisplaced: Bool
+    /// In a merge, the offset in the replica's data file from which its records win whatever their times.
+    package var keepsOwnFrom: UInt64?
 
-    package init(_ rule: Rule, sources: [ReplicaPeer], savesDisplaced: Bool = false) {
+    package init(
+        _ rule: Rule, sources: [ReplicaPeer], savesDisplaced: Bool = false,
+        keepsOwnFrom: UInt64? = nil
+    ) {
+        self.keepsOwnFrom = keepsOwnFrom
         self.rule = rule
         self.sources = sources
         self.savesDisplaced = savesDisplaced

@@ -339,6 +339,13 @@ public struct Stored_Resumption: WireMessage {
     public var hasDigest: Bool { _digest != nil }
     public mutating func clearDigest() { _digest = nil }
     private var _digest: Stored_Digest?
+    public var end: UInt64 {
+        get { _end ?? 0 }
+        set { _end = newValue }
+    }
+    public var hasEnd: Bool { _end != nil }
+    public mutating func clearEnd() { _end = nil }
+    private var _end: UInt64?
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -347,6 +354,7 @@ public struct Stored_Resumption: WireMessage {
         case 2: try reader.read(&epoch)
         case 3: try reader.read(&dataFiles)
         case 4: try reader.read(&_digest)
+        case 5: try reader.read(&_end)
         default: reader.keep()
         }
     }
@@ -355,6 +363,7 @@ public struct Stored_Resumption: WireMessage {
         writer.write(2, epoch)
         writer.write(3, dataFiles)
         writer.write(4, _digest)
+        writer.write(5, _end)
     }
 }
 

@@ -154,6 +154,7 @@ public struct VolumeServerPb_Directive: WireMessage {
     private var _replication: UInt32?
     public var goal: UInt32 = 0
     public var currentMicros: Int64 = 0
+    public var recordsEveryChange = false
     public var urls: [String] = []
     public var isMember = false
     public var reason = ""
@@ -161,6 +162,13 @@ public struct VolumeServerPb_Directive: WireMessage {
     public var sources: [VolumeServerPb_DirectiveSource] = []
     public var rule: UInt32 = 0
     public var savesDisplaced = false
+    public var keepsOwnFrom: UInt64 {
+        get { _keepsOwnFrom ?? 0 }
+        set { _keepsOwnFrom = newValue }
+    }
+    public var hasKeepsOwnFrom: Bool { _keepsOwnFrom != nil }
+    public mutating func clearKeepsOwnFrom() { _keepsOwnFrom = nil }
+    private var _keepsOwnFrom: UInt64?
     public var readsAll = false
     public var storesEpoch = false
     public var onlyUnhealed = false
@@ -180,6 +188,7 @@ public struct VolumeServerPb_Directive: WireMessage {
         case 7: try reader.read(&_replication)
         case 20: try reader.read(&goal)
         case 21: try reader.read(&currentMicros)
+        case 23: try reader.read(&recordsEveryChange)
         case 8: try reader.read(&urls)
         case 9: try reader.read(&isMember)
         case 10: try reader.read(&reason)
@@ -187,6 +196,7 @@ public struct VolumeServerPb_Directive: WireMessage {
         case 11: try reader.read(&sources)
         case 12: try reader.read(&rule)
         case 13: try reader.read(&savesDisplaced)
+        case 24: try reader.read(&_keepsOwnFrom)
         case 14: try reader.read(&readsAll)
         case 15: try reader.read(&storesEpoch)
         case 16: try reader.read(&onlyUnhealed)
@@ -219,6 +229,8 @@ public struct VolumeServerPb_Directive: WireMessage {
         writer.write(20, goal)
         writer.write(21, currentMicros)
         writer.write(22, servesReads)
+        writer.write(23, recordsEveryChange)
+        writer.write(24, _keepsOwnFrom)
     }
 }
 

@@ -63,18 +63,12 @@ final class BucketLosses {
         }
     }
 
-    func noteMerge(of id: VolumeID, from sources: [ReplicaPeer], at server: Server) {
+    func noteMerge(of id: VolumeID) {
         // Chunks never change, so a merge of data can at most bring back unused ones.
         guard let history = world.oracle.volumes[id],
             CollectionKind(world.name(of: id).collection).holdsNames
         else { return }
-        let machines = [server.machine] + sources.map { world.machine(at: $0.address.http) }
-        let late = history.row?.resumption?.late ?? []
-        // A late replica has older versions too, but they win only if one of these clocks is wrong.
-        let canLateReplicaWin =
-            machines.contains { late.contains($0.directory) }
-            && machines.contains { $0.clockOffset != 0 }
-        if world.leader?.scheduler.running[id]?.kind == .merge || canLateReplicaWin
+        if world.leader?.scheduler.running[id]?.kind == .merge
             || (world.oracle.haveClocksStepped && !history.rolledBack.isEmpty)
         {
             note(.mergeByClocks, for: id)
@@ -192,7 +186,7 @@ final class BucketLosses {
         let subject = BucketChecker.Name(bucket: bucket, name: name ?? [])
         guard let excuse = lostNames[subject] ?? other ?? lostBuckets[bucket] else { return false }
         guard counted.insert(subject).inserted else { return true }
-        world.coverage.note(excuse, in: world.seed)
+        world.claim(excuse)
         world.coverage.count(
             name == nil
                 ? "buckets that stay unusable by an exception" : "names that need an exception")

@@ -83,11 +83,14 @@ final class BucketRun: @unchecked Sendable {
                     try await BucketLife(self.traffic.client(bucket).bucket).create()
                 })
         }
+        world.hasOnlyOutages = world.seed % 10 == 8
         world.chooseDisturbances()
         let omitted = Self.foreign + (world.seed % 5 == 0 ? [] : Self.destructive)
         let hasOnlyCrashes = world.seed % 5 == 1 || (shape.replication == 0 && world.chance(70))
-        world.disturbances.removeAll {
-            omitted.contains($0) || (hasOnlyCrashes && !Disturbance.crashes.contains($0))
+        if !world.hasOnlyOutages {
+            world.disturbances.removeAll {
+                omitted.contains($0) || (hasOnlyCrashes && !Disturbance.crashes.contains($0))
+            }
         }
         site.sendRequests = sendRequests
         world.disturbRepeatedly()
