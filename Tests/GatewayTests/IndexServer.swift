@@ -143,6 +143,10 @@ final class IndexEnvironment: ReplicaEnvironment {
     func hints(of id: VolumeID) -> Int { 0 }
     func dropHints(of id: VolumeID) {}
     func statusChanged() {}
+    func probe(
+        _ peer: String, in id: VolumeID, key: NeedleKey, _ stamp: ChangeStamp,
+        _ completion: @escaping @Sendable (ChangeOutcome<Void>) -> Void
+    ) { completion(.failure(.wrongEpoch(id))) }
     func requestLease(
         on id: VolumeID, from peer: String, _ completion: @escaping @Sendable (Bool) -> Void
     ) { completion(false) }

@@ -243,6 +243,10 @@ final class HostEnvironment: ReplicaEnvironment {
     func check(_ peer: String, _ completion: @escaping @Sendable (String?) -> Void) {
         completion(nil)
     }
+    func probe(
+        _ peer: String, in id: VolumeID, key: NeedleKey, _ stamp: ChangeStamp,
+        _ completion: @escaping @Sendable (ChangeOutcome<Void>) -> Void
+    ) { completion(.failure(.wrongEpoch(id))) }
     func requestLease(
         on id: VolumeID, from peer: String, _ completion: @escaping @Sendable (Bool) -> Void
     ) { completion(false) }

@@ -168,6 +168,9 @@ final class Coordination: Sendable {
         guard age.magnitude < Self.confirmationTime || peers.isEmpty else {
             return probe(peers, stamp)
         }
+        if replica.settlesReads {
+            replica.state.withLock { [key = change.key] in $0.unsettled.beginCoordinating(key) }
+        }
         guard let first, !change.isConditional else {
             return apply(stamp, isRepeated: isRepeated, with: peers)
         }
@@ -273,8 +276,11 @@ final class Coordination: Sendable {
         if let error = combined.localError, !hasWithdrawn(after: error) {
             // If a retry fails its precondition, a newer change has overwritten the first attempt.
             // The newer change either reaches all members or suspends the epoch itself, so the
-            // partly applied first attempt is no longer a reason to suspend the epoch.
-            if case .local(.conditionFailed) = error { progress.withLock { $0.partialEpoch = nil } }
+            // partly applied first attempt is no longer a reason to suspend the epoch. But a member
+            // that has only the first attempt must not take it for settled.
+            if case .local(.conditionFailed) = error, !replica.settlesReads {
+                progress.withLock { $0.partialEpoch = nil }
+            }
             return finish(.failure(error))
         }
         if let peer = combined.refuser {
@@ -328,6 +334,8 @@ final class Coordination: Sendable {
                 if state.stampEpoch == partialEpoch { state.partialKeys?.insert(key) }
             }
         }
+        // A reader finds the key in one place or the other, because it enters `partialKeys` first.
+        if replica.settlesReads { replica.change { $0.unsettled.endCoordinating(change.key) } }
         host.coordinated.leave(ref, host.environment)
     }
 

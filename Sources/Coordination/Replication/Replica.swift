@@ -49,6 +49,9 @@ final class Replica: Sendable {
         /// `nil` means that any key may differ. The set stays small, because the first partly
         /// applied change ends the epoch, and only changes already in flight can follow.
         var partialKeys: Set<NeedleKey>? = []
+        /// These stay empty unless the replica ``Replica/settlesReads``.
+        var unsettled = UnsettledChanges()
+        var settlement = Settlement.Progress()
         /// Since when the content has certainly not been rolled back, if the replica is current.
         ///
         /// A witness hands this on to the other members, so it survives moves and rolling restarts.
@@ -99,6 +102,8 @@ final class Replica: Sendable {
     let openedAt: Duration
     /// The value is `nil` unless the volume has hashed keys.
     let follower: ChangeFollower?
+    /// Whether reads wait for changes that may still be undone; see ``SettledRead``.
+    let settlesReads: Bool
     let state: Mutex<State>
     let lease = Lease()
     /// The wall-clock time at which all members were last known to accept changes.
@@ -108,6 +113,7 @@ final class Replica: Sendable {
         self.volume = volume
         openedAt = now
         follower = volume.kind.hasHashedKeys ? ChangeFollower() : nil
+        settlesReads = volume.kind.holdsNames
         var state = State(
             signal: volume.changeSignal, promises: Promises(of: volume, openedAt: now),
             status: ReplicaStatus(openID: openID))

@@ -35,6 +35,10 @@ package protocol ReplicaEnvironment: Sendable {
     func read(_ read: PeerRead, from address: PeerAddress) async throws(StepError) -> PeerReadReply
     /// Checks that `peer` accepts changes from this server; `completion` gets the error, if any.
     func check(_ peer: String, _ completion: @escaping @Sendable (String?) -> Void)
+    /// Does what ``Change/probe(_:_:_:)`` does, for a key that no change of this server has.
+    func probe(
+        _ peer: String, in id: VolumeID, key: NeedleKey, _ stamp: ChangeStamp,
+        _ completion: @escaping @Sendable (ChangeOutcome<Void>) -> Void)
     /// Asks the member at `peer` to confirm this server's replica; `completion` gets whether it has.
     func requestLease(
         on id: VolumeID, from peer: String, _ completion: @escaping @Sendable (Bool) -> Void)

@@ -269,13 +269,22 @@ extension ReplicaHost {
     /// Healing needs no fence: it only replaces a damaged record with an intact one of the same
     /// version, and only if the file has not been written since.
     private func reconciler(_ replica: Replica, fencedBy directive: Directive?) -> Reconciler {
-        Reconciler(volume: replica.volume, environment: environment) {
+        var reconciler = Reconciler(volume: replica.volume, environment: environment) {
             [self] work throws(StepError) in
             guard let directive else {
                 return try await environment.run(for: replica.volume.id, isLong: false, work)
             }
             try await whileFenced(replica, directive, work)
         }
+        if replica.settlesReads {
+            // The reconfiguration may still fail, and the next one choose another content.
+            reconciler.willChange = { keys in
+                replica.state.withLock {
+                    if $0.status.phase == .fenced { $0.unsettled.noteCopied(keys) }
+                }
+            }
+        }
+        return reconciler
     }
 }
 
@@ -298,6 +307,7 @@ extension Replica.State {
         stampEpoch = authority &+ status.epoch
         standby = nil
         partialKeys = []
+        unsettled.noteActivation()
         peers = activation.mode == .epochs ? activation.peers : []
         promises.begin(with: peers)
     }

@@ -288,7 +288,19 @@ package final class ReplicaHost: Sendable {
             return completion(.failure(.wrongEpoch(volume.id)))
         }
         awaitActivation(of: replica, in: stamp.epoch, until: nil) { [self] in
-            self.apply(key, stamp, to: replica, apply, completion)
+            guard replica.settlesReads else {
+                return self.apply(key, stamp, to: replica, apply, completion)
+            }
+            let settlement = Settlement(host: self, replica: replica)
+            guard key != Settlement.barrierKey else {
+                return settlement.answerBarrier(in: stamp.epoch, completion)
+            }
+            self.apply(
+                key, stamp, to: replica,
+                { done in
+                    settlement.noteReceived(key, in: stamp.epoch)
+                    apply(done)
+                }, completion)
         }
     }
 

@@ -65,7 +65,8 @@ package final class BucketHost: Sendable {
     package func answerAtOnce(_ request: HostRequest) -> HostReply? {
         guard case .read(let key) = request.operation,
             let (volume, mustWait) = try? admit(request), !mustWait,
-            let record = try? cachedRecord(key, in: volume)
+            let read = SettledRead(of: volume, on: replicas),
+            let record = try? cachedRecord(key, in: volume), read.isSettled(key)
         else { return nil }
         return reply(with: record, to: request)
     }
@@ -98,7 +99,10 @@ package final class BucketHost: Sendable {
         var reply = HostReply()
         switch request.operation {
         case .read(let key):
-            guard let record = try await record(key, in: volume) else {
+            let read = try beginRead(in: volume)
+            let found = try await record(key, in: volume)
+            if !read.isSettled(key) { try await settle([key], of: read, in: volume) }
+            guard let record = found else {
                 try await requireUndeleted(volume)
                 break
             }
@@ -123,14 +127,33 @@ package final class BucketHost: Sendable {
         case .remove(let removals):
             reply.bytes = ByteBuffer(
                 bytes: await remove(removals, in: volume, submit).map(\.rawValue))
-        case .scan(let keys): return try await scan(keys, in: volume) { try $0.live() }
+        case .scan(let keys):
+            let read = try beginRead(in: volume)
+            reply = try await scan(keys, in: volume) { try $0.live() }
+            // A client sees the parts of one upload, whereas a sweep needs every version that may prevail.
+            if RecordKey.uploads.contains(keys.lowerBound),
+                RecordKey.upload(ofPart: keys.lowerBound)
+                    == RecordKey.upload(ofPart: keys.upperBound)
+            {
+                let parts = read.unsettledKeys.filter { keys.contains($0) }.sorted()
+                try await settle(parts, of: read, in: volume)
+            }
         case .scanDeleted(let keys, let prefix, let since):
             return try await scan(keys, in: volume) { try $0.deleted(prefix: prefix, since: since) }
         case .scanDamaged(let keys): return try await scan(keys, in: volume) { try $0.damaged() }
         case .discard(let key):
             try await apply(BucketChange(damagedRecord: key, in: volume.id), to: volume, submit)
         case .list(let query):
+            let read = try beginRead(in: volume)
             reply = try await indexes.list(query, in: volume)
+            var keys = read.unsettledKeys.sorted()
+            if !keys.isEmpty {
+                let page = ListedRange(query, reply)
+                keys = try await environment.run(in: volume) { [keys] in
+                    keys.filter { page.mayDepend(on: $0, in: volume) }
+                }
+            }
+            try await settle(keys, of: read, in: volume)
             // The replica may have been excluded while the listing waited for its index.
             try requireCurrent(volume)
             if reply.names.isEmpty { try await requireUndeleted(volume) }
@@ -200,6 +223,21 @@ package final class BucketHost: Sendable {
         guard !replicas.isCurrent(volume) else { return }
         throw BucketError(
             .unavailable, "this replica of volume \(volume.id) is not known to be current")
+    }
+
+    private func beginRead(in volume: Volume) throws -> SettledRead {
+        guard let read = SettledRead(of: volume, on: replicas) else {
+            throw NeedleError.closed(volume.id)
+        }
+        return read
+    }
+
+    /// Throws if a change that the read has seen may still be undone.
+    private func settle(_ keys: [NeedleKey], of read: SettledRead, in volume: Volume) async throws {
+        guard await !read.settle(keys) else { return }
+        throw BucketError(
+            .unavailable,
+            "a change of a name has not reached all replicas of volume \(volume.id): try again")
     }
 
     private func lackOfLease(_ volume: Volume) -> BucketError {

@@ -9,7 +9,7 @@ struct Records {
 
     let bucket: BucketHandle
 
-    /// Reads one member's record, whose change may not have been acknowledged yet.
+    /// Reads a record that all members have, although its change may not have been acknowledged yet.
     func read(_ key: NeedleKey) async throws -> NameRecord? {
         try await bucket.call(.read(key)).records.first
     }

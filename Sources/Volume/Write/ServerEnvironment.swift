@@ -68,6 +68,19 @@ final class ServerEnvironment: ReplicaEnvironment {
         }
     }
 
+    func probe(
+        _ peer: String, in id: VolumeID, key: NeedleKey, _ stamp: ChangeStamp,
+        _ completion: @escaping @Sendable (ChangeOutcome<Void>) -> Void
+    ) {
+        let loop = loops.next()
+        let file = FileID(volume: id, key: key, cookie: 0)
+        loop.execute { [peers] in
+            peers.probe(peer, file, stamp, silenceTimeout: .zero, on: loop) { outcome, _ in
+                completion(outcome)
+            }
+        }
+    }
+
     func requestLease(
         on id: VolumeID, from peer: String, _ completion: @escaping @Sendable (Bool) -> Void
     ) {

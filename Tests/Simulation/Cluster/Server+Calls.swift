@@ -56,6 +56,9 @@ extension Server {
                 {
                     reply.digest = world.register.catalog[id]?.resumption?.digest
                 }
+                if case .activate = directive.action, let volume = volumes[id] {
+                    world.buckets?.losses.noteActivation(of: volume, on: self)
+                }
                 // A new base has the append times of its source, without the original ones.
                 if case .rebase(let rebase) = directive.action, rebase.target != nil,
                     let volume = volumes[id]

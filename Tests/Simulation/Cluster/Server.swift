@@ -371,6 +371,24 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
         }
     }
 
+    func probe(
+        _ peer: String, in id: VolumeID, key: NeedleKey, _ stamp: ChangeStamp,
+        _ completion: @escaping @Sendable (ChangeOutcome<Void>) -> Void
+    ) {
+        guard isAlive else { return }
+        guard world.buckets?.plant != .noBarrier else { return completion(.success(())) }
+        askMember(peer, of: id, completion) { member, reply in
+            guard let volume = member.volumes[id] else {
+                return reply(.success(.failure(.wrongEpoch(id))))
+            }
+            member.host.receive(key, stamp, in: volume) { done in
+                done(.success(ChangeReceipt()))
+            } _: { result in
+                reply(.success(Server.memberReply(for: result, in: id)))
+            }
+        }
+    }
+
     func requestLease(
         on id: VolumeID, from peer: String, _ completion: @escaping @Sendable (Bool) -> Void
     ) { LeaseCall(from: self, completion).ask(world.machine(at: peer), about: id) }

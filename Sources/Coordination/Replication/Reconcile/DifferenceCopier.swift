@@ -182,6 +182,7 @@ struct DifferenceCopier {
                 UInt64(try saved.save(keys.filter(volume.isUnexpired)))
             }
         }
+        reconciler.willChange(changes.map(\.key))
         let versions = changes.compactMap { winners[$0.key] }
         try await reconciler.write { [volume = access.volume] in
             // The copies of a reconciliation that fails take part in the next merge too.

@@ -12,6 +12,8 @@ struct Reconciler {
 
     let access: ReplicaAccess
     let write: Write
+    /// Is told the keys that are about to get another version.
+    var willChange: @Sendable ([NeedleKey]) -> Void = { _ in }
 
     init(volume: Volume, environment: any ReplicaEnvironment, write: @escaping Write) {
         access = ReplicaAccess(volume: volume, environment: environment)

@@ -75,6 +75,10 @@ final class BucketChecker {
             if !history.isLinearizable, !site.losses.excuses(name.name, in: bucket) {
                 fail(2, in: bucket, "no order explains the changes of \(text)")
             }
+            if !history.areReadsLinearizable, !site.losses.excuses(name.name, in: bucket) {
+                let reads = history.reads.map { "\($0.version) in \($0.span)" }
+                fail(2, in: bucket, "a change is undone between the reads \(reads) of \(text)")
+            }
             world.coverage.count("checked names")
             world.coverage.count("checked changes of names", history.changes.count)
             world.coverage.count("checked reads of names", history.reads.count)

@@ -22,10 +22,13 @@ final class BucketLosses {
     private struct Changes {
         var appliedAt: [UInt64: Ticks] = [:]
         var acknowledged: [(tag: UInt64, appliedAt: Ticks)] = []
+        /// When the latest change was applied with which an epoch has begun, so that reads may show it.
+        var settledAt: Ticks = -1
 
-        /// Returns whether an acknowledged change was applied after a version, or that version never was.
+        /// Returns whether an acknowledged or settled change was applied after a version, or that version never was.
         func hasSuperseded(_ tag: UInt64) -> Bool {
-            acknowledged.contains { $0.appliedAt > (appliedAt[tag] ?? -1) }
+            let time = appliedAt[tag] ?? -1
+            return settledAt > time || acknowledged.contains { $0.appliedAt > time }
         }
     }
 
@@ -96,6 +99,13 @@ final class BucketLosses {
         changes[volume.id]?[change.id.key]?.acknowledged.append(
             (record(of: change)?.tag ?? 0, appliedAt))
         if change.id.key == RecordKey.descriptor, isFirst { namesVolumes[bucket] = volume.id }
+    }
+
+    func noteActivation(of volume: Volume, on server: Server) {
+        for (key, known) in (changes[volume.id] ?? [:]).sorted(by: { $0.key < $1.key }) {
+            let tag = server.peek(key, in: volume).flatMap { try? NameRecord(stored: $0) }?.tag ?? 0
+            changes[volume.id]?[key]?.settledAt = max(known.settledAt, known.appliedAt[tag] ?? -1)
+        }
     }
 
     func noteDeletion(of bucket: BucketName) { namesVolumes[bucket] = nil }

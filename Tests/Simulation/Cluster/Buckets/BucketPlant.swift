@@ -36,6 +36,10 @@ enum BucketPlant: CaseIterable, Sendable {
     case shortWait
     /// A delete that finds nothing does not have the members confirm that.
     case unconfirmed
+    /// A read shows a change that its server is still coordinating.
+    case unsettledRead
+    /// A member takes a change for settled without asking its coordinator.
+    case noBarrier
     /// A bucket is deleted without a seal.
     case noSeal
     /// An expiry believes the date of its gateway.
@@ -79,6 +83,7 @@ enum BucketPlant: CaseIterable, Sendable {
         case .failedDiskCounts, .noHandover, .brokenLinkUnreported: 10
         case .expiryByGatewayClock, .outageAsLoss, .namesLookEmpty: 4
         case .unknownAsDeleted, .unknownRemovalAsDeleted, .noSeal, .unconditionalRewind: 2
+        case .unsettledRead, .noBarrier: 2
         case .rewindAcrossGap, .rewindAcrossVacuum, .rewindByOneMember: 12
         case .noDeletion: 6
         default: 5

@@ -232,6 +232,7 @@ private let content = Array("part".utf8)
 
     @Test func aDeleteDoesNotRelyOnOneThatMayBeUndone() {
         BucketScript.play(catching: [.unconfirmed]) { run in
+            run.site.showsRunningChanges = true
             try run.perform { try await $0.put(name) }
             _ = run.holdReplication()
             _ = try run.start { try await $0.delete(name) }
@@ -409,6 +410,7 @@ private let content = Array("part".utf8)
 
     @Test func aSweepOutlastsACompletionWhosePartWasUndone() {
         BucketScript.play(catching: [.shortWait]) { run in
+            run.site.showsRunningChanges = true
             let id = try run.beginUpload(of: name)
             let (part, sweep) = try run.sweep { try await $0.putPart(of: id) }
             try run.world.run(for: 40 * second)

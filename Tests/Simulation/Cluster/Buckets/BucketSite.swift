@@ -1,6 +1,7 @@
 import Platform
 import Allocation
 import BucketMessages
+import Locks
 import Model
 import ReplicaControl
 
@@ -26,6 +27,8 @@ final class BucketSite: @unchecked Sendable {
     var relay: ((BucketChange, _ send: @escaping MemberCall, @escaping MemberReply) -> Void)?
     /// The real placement, for a run in which requests must succeed; the others also place badly.
     var growth: SimulatedGrowth?
+    /// Whether reads show a change that their server is still coordinating, as in release 0.7.
+    var showsRunningChanges = false
     var collections: [VolumeID: String] = [:]
     private var hosts: [ObjectIdentifier: BucketHost] = [:]
     private var grownAt: Ticks = 0
@@ -58,10 +61,20 @@ final class BucketSite: @unchecked Sendable {
         return host
     }
 
+    private func prepare(_ id: VolumeID, on server: Server) {
+        guard let volume = server.volumes[id] else { return }
+        losses.inspect(volume, on: server)
+        if plant == .unsettledRead || showsRunningChanges {
+            server.host.replica(volume)?.state.withLock { state in
+                for key in state.unsettled.runningKeys { state.unsettled.endCoordinating(key) }
+            }
+        }
+    }
+
     /// Serves a read for a gateway in the server's own process.
     func answerAtOnce(_ request: HostRequest, on server: Server) -> HostReply? {
         guard server.isAlive else { return nil }
-        if let volume = server.volumes[request.volume] { losses.inspect(volume, on: server) }
+        prepare(request.volume, on: server)
         return host(on: server).answerAtOnce(world.site?.plant?.rewrite(request) ?? request)
     }
 
@@ -70,7 +83,7 @@ final class BucketSite: @unchecked Sendable {
         let host = host(on: server)
         let began = world.now
         let request = world.site?.plant?.rewrite(request) ?? request
-        if let volume = server.volumes[request.volume] { losses.inspect(volume, on: server) }
+        prepare(request.volume, on: server)
         return try await host.perform(request) { [self] change, volume in
             checker.noteSubmission(of: change, to: volume)
             if let site = world.site, change.content == nil, !volume.kind.holdsNames {

@@ -27,6 +27,8 @@ final class NameHistory {
 
         var mayHaveEffect: Bool { outcome == .acknowledged || outcome == .unknown }
 
+        fileprivate var changesNothing: Bool { outcome == .conditionFailed || expected == new }
+
         /// Returns whether the outcome is right for a change that met this version.
         fileprivate func fits(_ version: Version) -> Bool {
             ((expected ?? version) == version) == (outcome != .conditionFailed)
@@ -51,6 +53,8 @@ final class NameHistory {
     var reads: [Read] = []
 
     /// Returns whether a read shows a change that no other, acknowledged before the read, has superseded.
+    ///
+    /// Only ``areReadsLinearizable`` finds a read of a change that was undone later.
     func allows(_ read: Read) -> Bool {
         let floor = changes.filter {
             $0.outcome == .acknowledged && $0.ended < read.span.lowerBound
@@ -63,7 +67,21 @@ final class NameHistory {
     }
 
     /// Whether the changes fit one order that respects their times, with the unknown ones where needed.
-    var isLinearizable: Bool {
+    var isLinearizable: Bool { Self.fitOneOrder(changes) }
+
+    /// Whether the reads fit into that order too, each like a change that expects what it leaves.
+    var areReadsLinearizable: Bool {
+        Self.fitOneOrder(
+            changes
+                + reads.map { read in
+                    let change = Change(
+                        expected: read.version, new: read.version, began: read.span.lowerBound)
+                    change.end(.acknowledged, at: read.span.upperBound)
+                    return change
+                })
+    }
+
+    private static func fitOneOrder(_ changes: [Change]) -> Bool {
         let known = changes.indices.filter {
             [.acknowledged, .conditionFailed].contains(changes[$0].outcome)
         }
@@ -74,13 +92,23 @@ final class NameHistory {
             guard seen.insert(state).inserted else { continue }
             let left = known.filter { !state.done.contains($0) }
             guard let limit = left.map({ changes[$0].ended }).min() else { return true }
-            for index in left.reversed() where changes[index].began <= limit {
+            let due = left.filter { changes[$0].began <= limit }
+            // What fits and changes nothing can come first in any order, which keeps the search small.
+            let idle = due.filter { changes[$0].changesNothing && changes[$0].fits(state.version) }
+            guard idle.isEmpty else {
+                pending.append(State(done: state.done.union(idle), version: state.version))
+                continue
+            }
+            for index in due.reversed() {
                 let change = changes[index]
                 var starts = [state]
                 if !change.fits(state.version) {
+                    // Unknown changes to the same version are interchangeable once they have begun.
+                    var versions = Set<Version>()
                     starts = unknown.filter {
                         !state.done.contains($0) && changes[$0].began <= limit
                             && change.fits(changes[$0].new)
+                            && versions.insert(changes[$0].new).inserted
                     }
                     .map { State(done: state.done.union([$0]), version: changes[$0].new) }
                 }
