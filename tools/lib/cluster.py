@@ -111,6 +111,15 @@ class Cluster:
         self.master = self._server(kind, "master", "-mdir", "master", self.master_port, own)
         self.wait("the master", lambda: is_answering(self.master_port + 10000))
 
+    def start_masters(self, count):
+        """Starts several of our masters, of which the last is `master`, and the others count among `others`."""
+        ports = [free_port() for _ in range(count)]
+        own = ["-peers=" + ",".join(f"{LOOPBACK}:{port}" for port in ports), "-volumeSizeLimitMB=1000"]
+        masters = [self._server("ours", "master", "-mdir", f"master-{port}", port, own) for port in ports]
+        self.master_kind, self.master, self.master_port = "ours", masters[-1], ports[-1]
+        self.others += masters[:-1]
+        self.wait("the masters", lambda: all(is_answering(port + 10000) for port in ports))
+
     def start_volume(self, kind, flags=(), max_volumes=60):
         port, name = free_port(), f"volume-{len(self.volumes)}-{kind}"
         own = [f"-max={max_volumes}", f"-mserver={self.address}", "-preStopSeconds=0", *flags]
