@@ -148,11 +148,11 @@ final class IndexEnvironment: ReplicaEnvironment {
         _ completion: @escaping @Sendable (ChangeOutcome<Void>) -> Void
     ) { completion(.failure(.wrongEpoch(id))) }
     func requestLease(
-        on id: VolumeID, from peer: String, _ completion: @escaping @Sendable (Bool) -> Void
-    ) { completion(false) }
+        on id: VolumeID, from peer: String, _ completion: @escaping @Sendable (LeaseGrant?) -> Void
+    ) { completion(nil) }
     func requestLease(
-        fromLeader request: LeaseRequest, _ completion: @escaping @Sendable (Bool) -> Void
-    ) { completion(false) }
+        fromLeader request: LeaseRequest, _ completion: @escaping @Sendable (LeaseGrant?) -> Void
+    ) { completion(nil) }
     func check(_ peer: String, _ completion: @escaping @Sendable (String?) -> Void) {
         completion(nil)
     }

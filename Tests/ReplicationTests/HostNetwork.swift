@@ -248,11 +248,11 @@ final class HostEnvironment: ReplicaEnvironment {
         _ completion: @escaping @Sendable (ChangeOutcome<Void>) -> Void
     ) { completion(.failure(.wrongEpoch(id))) }
     func requestLease(
-        on id: VolumeID, from peer: String, _ completion: @escaping @Sendable (Bool) -> Void
-    ) { completion(false) }
+        on id: VolumeID, from peer: String, _ completion: @escaping @Sendable (LeaseGrant?) -> Void
+    ) { completion(nil) }
     func requestLease(
-        fromLeader request: LeaseRequest, _ completion: @escaping @Sendable (Bool) -> Void
-    ) { completion(false) }
+        fromLeader request: LeaseRequest, _ completion: @escaping @Sendable (LeaseGrant?) -> Void
+    ) { completion(nil) }
     func beginMove(of volume: Volume, to directory: DirectoryID) throws -> VolumeMove {
         try store.beginMove(of: volume, to: directory)
     }

@@ -23,6 +23,14 @@ import Testing
         }
     }
 
+    @Test func aReplicaWithoutProofNeverServes() {
+        let rule = ReadRule.unproven(["a"], epoch: 7)
+        let first = ReadStep.first(under: rule, mayForward: true)
+        #expect(next(first, nil, 503) == .unavailable())
+        #expect(next(first, 404) == .notFound)
+        #expect(ReadStep.first(under: rule, mayForward: false) == .unavailable(storedEpoch: 7))
+    }
+
     @Test func onlyANewerEpochOfTheSameCatalogProvesAReplicaStale() {
         let own = UInt64.max - 1
         let first = ReadStep.first(under: .remembered(["a"], epoch: own), mayForward: true)

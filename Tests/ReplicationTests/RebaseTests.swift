@@ -20,7 +20,9 @@ final class RebaseTests {
         encoding = try group.bases.encode(group[0], startedAt: group.wallClock + 1000)
         try group.drop(2, in: 0, 1)
         try group[0].rebase(to: encoding)
-        replica = Replica(group[1], openID: 1, masters: .catalog(authority: 7), now: .zero)
+        replica = Replica(
+            group[1], openID: 1, masters: .catalog(authority: 7), now: .zero,
+            promises: Promises.Shared())
         for phase in [ReplicaPhase.fenced, .active] {
             replica.change {
                 $0.status.phase = phase

@@ -168,8 +168,10 @@ public struct RemoteMaster: MasterPeer {
 }
 
 extension RemoteMaster: LeaseGrantor {
-    package func requestLease(_ request: LeaseRequest) async -> Bool {
-        guard let master = heartbeat.membership?.master else { return false }
+    package var masterCount: Int { heartbeat.memory.masters.count }
+
+    package func requestLease(_ request: LeaseRequest) async -> LeaseGrant? {
+        guard let master = heartbeat.membership?.master else { return nil }
         let message = MasterPb_LeaseRequest.with {
             $0.volumeID = request.volume
             $0.directory = request.directory.bits
@@ -177,7 +179,7 @@ extension RemoteMaster: LeaseGrantor {
         }
         let response = try? await channels.call(
             master, timeout: LeaseRequest.timeout, MasterPb_Seaweed.requestLease, message)
-        return response?.isMember ?? false
+        return response.flatMap { $0.isMember ? LeaseGrant(term: $0.term) : nil }
     }
 }
 

@@ -8,12 +8,14 @@ package enum ReadRule: Sendable, Hashable {
     case unconfirmed
     /// The leader has named these witnesses (members known to be current).
     ///
-    /// `isMember` says whether the local replica is a member.
+    /// `isMember` says whether the local replica is a member that may serve if none of them answers.
     case witnesses([String], isMember: Bool)
     /// The replica is out of touch with the leader, and may have been excluded.
     ///
     /// It remembers these other members from the stored epoch `epoch`.
     case remembered([String], epoch: UInt64)
+    /// Like ``remembered(_:epoch:)``, but the replica itself must not serve; see ``ReadProof``.
+    case unproven([String], epoch: UInt64)
     /// Not known yet; see ``ReplicaHost/awaitReadRule(of:_:)``.
     case pending
 }
@@ -48,6 +50,9 @@ package enum ReadStep: Sendable, Hashable {
         case .remembered(let members, let epoch):
             guard mayForward() else { return .unavailable(storedEpoch: epoch) }
             return .ask(ReadDetour(.known(members), .outOfTouch(epoch: epoch)))
+        case .unproven(let members, let epoch):
+            guard mayForward() else { return .unavailable(storedEpoch: epoch) }
+            return .ask(ReadDetour(.known(members), .unproven))
         }
     }
 
@@ -76,7 +81,7 @@ package enum ReadStep: Sendable, Hashable {
         // Damage on a peer must not cause an old local version to be served.
         case _ where misses.hasFailed: .failed
         case _ where misses.hasNotFound: .notFound
-        case .notMember: .unavailable()
+        case .notMember, .unproven: .unavailable()
         case .outOfTouch(let epoch) where misses.hasEpoch(newerThan: epoch): .unavailable()
         case .outOfTouch, .restarted: .readLocally(isConfirmed: false)
         }
@@ -100,6 +105,8 @@ package struct ReadDetour: Sendable, Hashable {
         case restarted
         /// It may have been excluded since the stored epoch `epoch`.
         case outOfTouch(epoch: UInt64)
+        /// It needs proof that it is current, and has none.
+        case unproven
         /// It lacks the file.
         case missing
         /// It cannot read the file.
@@ -115,7 +122,9 @@ package struct ReadDetour: Sendable, Hashable {
     }
 
     /// Whether to give up on a slow peer early, because no leader has said that it is alive.
-    package var skipsSlowPeers: Bool { if case .outOfTouch = reason { true } else { false } }
+    package var skipsSlowPeers: Bool {
+        if case .outOfTouch = reason { true } else { reason == .unproven }
+    }
 }
 
 /// A summary of the responses from servers that did not deliver a file.

@@ -18,6 +18,8 @@ final class Replica: Sendable {
         /// Announces the changes of the fields that heartbeats report.
         let signal: ChangeSignal
         var promises: Promises
+        /// The term in which each server has last confirmed this replica.
+        var leaseTerms: [Grants.Grantor: UInt64] = [:]
         var status: ReplicaStatus {
             didSet {
                 assert(
@@ -27,6 +29,7 @@ final class Replica: Sendable {
                     status.phase != .active || [.active, .fenced].contains(oldValue.phase),
                     "only a fenced replica becomes active")
                 if status.phase.isServing { isUncompared = status.phase == .compatibility }
+                if oldValue.isWitness, !status.isWitness { promises.revoke(except: []) }
                 signal.raise()
             }
         }
@@ -106,16 +109,22 @@ final class Replica: Sendable {
     let settlesReads: Bool
     let state: Mutex<State>
     let lease = Lease()
+    /// Whether other members could go on without this one, while it takes itself for current.
+    let readsNeedLease = Atomic(false)
     /// The wall-clock time at which all members were last known to accept changes.
     let confirmedAt = Atomic<UInt64>(0)
 
-    init(_ volume: Volume, openID: OpenID, masters: ReplicaHost.Masters, now: Duration) {
+    init(
+        _ volume: Volume, openID: OpenID, masters: ReplicaHost.Masters, now: Duration,
+        promises: Promises.Shared
+    ) {
         self.volume = volume
         openedAt = now
         follower = volume.kind.hasHashedKeys ? ChangeFollower() : nil
         settlesReads = volume.kind.holdsNames
         var state = State(
-            signal: volume.changeSignal, promises: Promises(of: volume, openedAt: now),
+            signal: volume.changeSignal,
+            promises: Promises(of: volume, openedAt: now, sharing: promises),
             status: ReplicaStatus(openID: openID))
         state.status.phase = Replica.isAlone(volume) ? .single : .inactive
         state.currentSince = now
@@ -290,6 +299,7 @@ final class Replica: Sendable {
                 state.status.phase = isAlone ? .single : isSealed ? .inactive : .compatibility
                 state.status.isWitness = false
                 state.status.configured = nil
+                readsNeedLease.store(false, ordering: .sequentiallyConsistent)
             } else if !state.status.phase.isServing {
                 state.status.phase = .inactive
             }

@@ -39,12 +39,12 @@ package protocol ReplicaEnvironment: Sendable {
     func probe(
         _ peer: String, in id: VolumeID, key: NeedleKey, _ stamp: ChangeStamp,
         _ completion: @escaping @Sendable (ChangeOutcome<Void>) -> Void)
-    /// Asks the member at `peer` to confirm this server's replica; `completion` gets whether it has.
+    /// Asks the member at `peer` to confirm this server's replica; `completion` gets `nil` unless it has.
     func requestLease(
-        on id: VolumeID, from peer: String, _ completion: @escaping @Sendable (Bool) -> Void)
+        on id: VolumeID, from peer: String, _ completion: @escaping @Sendable (LeaseGrant?) -> Void)
     /// Like ``requestLease(on:from:_:)``, but asks the leader.
     func requestLease(
-        fromLeader request: LeaseRequest, _ completion: @escaping @Sendable (Bool) -> Void)
+        fromLeader request: LeaseRequest, _ completion: @escaping @Sendable (LeaseGrant?) -> Void)
     /// Returns whether two files are known to be equal after decompression; may block.
     func decompressesEqually(_ own: StoredNeedle, _ other: NeedleContent) -> Bool
 

@@ -182,10 +182,12 @@ extension ReplicaHost {
         }
         // Drop obsolete hints before activating, because hints recorded afterwards must be kept.
         if activation.mode != .compatibility { environment.dropHints(of: volume.id) }
+        let isShared = activation.mode == .epochs && volume.replication.copies > 1
         try replica.update { state throws(StepError) in
             guard state.isFenced(directive.openID, in: directive.epoch) else {
                 throw state.refusal(directive)
             }
+            replica.readsNeedLease.store(isShared, ordering: .sequentiallyConsistent)
             state.activate(activation)
             state.currentSince = environment.now - activation.currentFor
         }
@@ -219,6 +221,9 @@ extension ReplicaHost {
                 state.status.phase = .inactive
             }
             state.standby = standby
+            if standby.servesReads {
+                replica.readsNeedLease.store(true, ordering: .sequentiallyConsistent)
+            }
             guard !standby.isMember else {
                 // A lone member is never activated, and a witness gets this only in a committed epoch.
                 state.isUncompared = false

@@ -38,6 +38,9 @@ package final class ReplicaHost: Sendable {
     let monitor: PeerMonitor
     /// The number of volume servers that the leader knows, or 4 if there are more.
     let serverCount = Atomic(0)
+    let grants = Grants()
+    private let promises = Promises.Shared()
+    private let masterCount = Atomic(0)
     /// Serializes the version check and disk write of each key.
     private let applying = KeyQueues()
     private let table: Mutex<Table>
@@ -80,13 +83,23 @@ package final class ReplicaHost: Sendable {
         if before != .unknown { environment.statusChanged() }
     }
 
-    /// The leases on names.
+    /// The leases that prove a replica current.
     package var leases: Leases { Leases(host: self) }
 
     /// Notes from a heartbeat response how many servers could take the place of a member.
     package func follow(serverCount: Int) {
         self.serverCount.store(serverCount, ordering: .relaxed)
     }
+
+    /// Notes how many masters the cluster has, at the start and from each heartbeat response.
+    package func follow(masterCount: Int) {
+        self.masterCount.store(masterCount, ordering: .relaxed)
+    }
+
+    /// Whether the masters outlive any one machine.
+    var hasThreeMasters: Bool { masterCount.load(ordering: .relaxed) >= 3 }
+
+    var hasLeft: Bool { hasLeftCluster.load(ordering: .sequentiallyConsistent) }
 
     /// Obeys the role in a mirror that the server has stored, which may have ended meanwhile.
     package func resume(_ state: SiteState) { site.resume(state, environment) }
@@ -374,10 +387,16 @@ package final class ReplicaHost: Sendable {
 
     /// Returns where to serve a client's read.
     package func readRule(of volume: Volume) -> ReadRule {
-        guard let replica = readingReplica(volume) else {
-            return .unconfirmed
-        }
-        return readRule(replica).rule
+        readingReplica(volume).map { rule(of: $0, standing: standing(of: $0).rule) } ?? .unconfirmed
+    }
+
+    /// Returns the rule without regard to leases, which suffices for a change, since that has an epoch.
+    package func standing(of volume: Volume) -> ReadRule {
+        readingReplica(volume).map { standing(of: $0).rule } ?? .unconfirmed
+    }
+
+    private func rule(of replica: Replica, standing: ReadRule) -> ReadRule {
+        hasThreeMasters ? ReadProof(host: self, replica: replica).rule(for: standing) : standing
     }
 
     /// Returns the replica that answers reads, which is the successor's once the volume was replaced.
@@ -389,16 +408,32 @@ package final class ReplicaHost: Sendable {
     package func awaitReadRule(
         of volume: Volume, _ completion: @escaping @Sendable (ReadRule) -> Void
     ) {
+        awaitReadRule(of: volume, leaseDeadline: nil, completion)
+    }
+
+    private func awaitReadRule(
+        of volume: Volume, leaseDeadline: Duration?,
+        _ completion: @escaping @Sendable (ReadRule) -> Void
+    ) {
         guard let replica = readingReplica(volume) else {
             return completion(.unconfirmed)
         }
-        let (rule, generation) = readRule(replica)
-        guard rule == .pending else { return completion(rule) }
-        let deadline = replica.openedAt + ReplicaHost.readTimeout
-        let waits = wait(for: replica, since: generation, until: deadline) { [self] in
-            awaitReadRule(of: volume, completion)
+        let (known, generation) = standing(of: replica)
+        guard known != .pending else {
+            let deadline = replica.openedAt + ReplicaHost.readTimeout
+            let waits = wait(for: replica, since: generation, until: deadline) { [self] in
+                awaitReadRule(of: volume, leaseDeadline: leaseDeadline, completion)
+            }
+            if !waits { completion(rule(of: replica, standing: Self.ruleWithoutLeader(volume))) }
+            return
         }
-        if !waits { completion(ReplicaHost.ruleWithoutLeader(volume)) }
+        let found = rule(of: replica, standing: known)
+        guard found == .pending else { return completion(found) }
+        let deadline = leaseDeadline ?? replica.lease.deadline(at: environment.now)
+        ReadProof(host: self, replica: replica).awaitLease(until: deadline) { [self] result in
+            if let result { return completion(result) }
+            awaitReadRule(of: volume, leaseDeadline: deadline, completion)
+        }
     }
 
     /// Returns the next step of a read that has not found `key` in the local replica.
@@ -420,9 +455,9 @@ package final class ReplicaHost: Sendable {
         return .afterLocalError(others: others, mayForward: mayForward)
     }
 
-    /// Returns where to serve a read, and the state's generation, whose change ends a pending rule.
-    func readRule(_ replica: Replica) -> (rule: ReadRule, generation: UInt64) {
-        let hasLeft = hasLeftCluster.load(ordering: .sequentiallyConsistent)
+    /// Returns the rule without regard to leases, and the state's generation, whose change ends a pending one.
+    func standing(of replica: Replica) -> (rule: ReadRule, generation: UInt64) {
+        let hasLeft = hasLeft
         let (known, generation) = replica.state.withLock {
             (ReplicaHost.ruleFromLeader($0, hasLeft: hasLeft), $0.generation)
         }
@@ -468,7 +503,8 @@ package final class ReplicaHost: Sendable {
         let (replica, replaced) = table.withLock { table -> (Replica, Replica?) in
             let known = table.replicas[volume.id]
             if let known, known.volume === volume { return (known, nil) }
-            let replica = Replica(volume, openID: openID, masters: table.masters, now: now)
+            let replica = Replica(
+                volume, openID: openID, masters: table.masters, now: now, promises: promises)
             table.replicas[volume.id] = replica
             served.withLock(for: volume.id) { $0[volume.id] = replica }
             return (replica, known)

@@ -274,8 +274,11 @@ extension MasterRPC {
         let lease = LeaseRequest(
             volume: request.volumeID, directory: DirectoryID(bits: request.directory),
             authority: request.catalogAuthority)
-        let isMember = try? await core.executor?.confirm(lease)
-        return .with { $0.isMember = isMember ?? false }
+        let grant = try? await core.executor?.confirm(lease, freshTerm: .random(in: 1 ... .max))
+        return .with {
+            $0.isMember = grant != nil
+            $0.term = grant?.term ?? 0
+        }
     }
 
     /// Requires admin permission, unless the caller is the host of the volume server at `url`.

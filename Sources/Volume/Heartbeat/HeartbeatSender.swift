@@ -272,6 +272,8 @@ extension VolumeService {
 
     private func take(_ reply: ReportReply) {
         replicas.follow(serverCount: reply.serverCount)
+        // A reply from before the first contact names no master.
+        if !reply.masters.isEmpty { replicas.follow(masterCount: reply.masters.count) }
         state.withLock { state in
             state.volumeSizeLimit = reply.volumeSizeLimit
             state.masters = reply.masters

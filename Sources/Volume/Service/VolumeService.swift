@@ -178,6 +178,7 @@ public final class VolumeService: Sendable {
             loops: loops, peers: peers, address: address, leader: master as? any LeaseGrantor)
         replicas = ReplicaHost(
             replicaEnvironment, masters: master == nil ? .withoutCatalog : .unknown)
+        replicas.follow(masterCount: (master as? any LeaseGrantor)?.masterCount ?? 0)
         let shardEnvironment = ServerShardEnvironment(
             server: replicaEnvironment, replicas: replicas, directories: directories,
             state: serverState, address: address, locator: master as? any ShardLocator,

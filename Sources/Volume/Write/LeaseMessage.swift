@@ -1,6 +1,7 @@
 import HTTPClient
 import HTTPServer
 import Model
+import ReplicaControl
 
 /// The HTTP format in which a member asks another for a lease.
 ///
@@ -10,6 +11,8 @@ enum LeaseMessage {
     private static let holderHeader: StaticString = "x-lease-holder"
     /// The response header with the answer.
     private static let answerHeader: StaticString = "x-lease-confirmed"
+    /// The response header with the ``LeaseGrant/term``, which release 0.7 does not send.
+    private static let termHeader: StaticString = "x-lease-term"
 
     static func request(_ id: FileID, for holder: String, to peer: String, token: String?)
         -> ClientRequest
@@ -27,12 +30,16 @@ enum LeaseMessage {
     /// Returns the asking server, if the request is for a lease.
     static func holder(of request: HTTPRequest) -> String? { request.header(holderHeader) }
 
-    static func respond(_ exchange: Exchange, isConfirmed: Bool) {
-        exchange.respond(200, body: .empty) { $0.add(answerHeader, "\(isConfirmed)") }
+    static func respond(_ exchange: Exchange, with grant: LeaseGrant?) {
+        exchange.respond(200, body: .empty) { headers in
+            headers.add(answerHeader, "\(grant != nil)")
+            if let grant { headers.add(termHeader, grant.term) }
+        }
     }
 
-    /// Returns whether a response confirms the replica, which no refusal or failure does.
-    static func confirms(_ response: ClientResponse) -> Bool {
-        response.head.header(answerHeader) == "true"
+    /// Returns the confirmation in a response, which no refusal or failure has.
+    static func grant(in response: ClientResponse) -> LeaseGrant? {
+        guard response.head.header(answerHeader) == "true" else { return nil }
+        return LeaseGrant(term: response.head.withHeader(termHeader, MemberMessage.number) ?? 0)
     }
 }

@@ -14,8 +14,8 @@ extension WriteHandler {
         let volume = store.volume(id.volume)
         guard let volume, let stamp = MemberMessage.stamp(of: request) else {
             if let holder = LeaseMessage.holder(of: request) {
-                let isConfirmed = volume.map { path.replicas.leases.confirm(holder, in: $0) }
-                return LeaseMessage.respond(exchange, isConfirmed: isConfirmed ?? false)
+                let grant = volume.flatMap { path.replicas.leases.confirm(holder, in: $0) }
+                return LeaseMessage.respond(exchange, with: grant)
             }
             guard let volume, let prefix, !volume.isReadOnly else {
                 return respondToMember(exchange, epoch: 0, .failure(.wrongEpoch(id.volume)))

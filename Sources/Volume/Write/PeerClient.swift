@@ -55,14 +55,14 @@ package final class PeerClient: Sendable {
     /// Asks another member to confirm the replica of the server at `holder`; must be called on `loop`.
     func requestLease(
         on volume: VolumeID, for holder: String, from peer: String, on loop: Loop,
-        _ completion: @escaping (Bool) -> Void
+        _ completion: @escaping (LeaseGrant?) -> Void
     ) {
         let id = FileID(volume: volume, key: 1, cookie: 0)
         var request = LeaseMessage.request(id, for: holder, to: peer, token: writeToken(id))
         request.timeout = LeaseRequest.timeout
         request.silenceTimeout = .zero
         urgent.send(request, on: loop) {
-            completion((try? $0.get()).map(LeaseMessage.confirms) ?? false)
+            completion((try? $0.get()).flatMap(LeaseMessage.grant))
         }
     }
 

@@ -82,7 +82,7 @@ final class ServerEnvironment: ReplicaEnvironment {
     }
 
     func requestLease(
-        on id: VolumeID, from peer: String, _ completion: @escaping @Sendable (Bool) -> Void
+        on id: VolumeID, from peer: String, _ completion: @escaping @Sendable (LeaseGrant?) -> Void
     ) {
         let loop = loops.next()
         loop.execute { [self] in
@@ -91,9 +91,9 @@ final class ServerEnvironment: ReplicaEnvironment {
     }
 
     func requestLease(
-        fromLeader request: LeaseRequest, _ completion: @escaping @Sendable (Bool) -> Void
+        fromLeader request: LeaseRequest, _ completion: @escaping @Sendable (LeaseGrant?) -> Void
     ) {
-        Task { [leader] in completion(await leader?.requestLease(request) ?? false) }
+        Task { [leader] in completion(await leader?.requestLease(request)) }
     }
 
     func delete(_ id: VolumeID) throws {

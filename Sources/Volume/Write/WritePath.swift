@@ -141,8 +141,10 @@ package final class WritePath: Sendable {
 
     /// Waits until the local replica is known to be current; returns an error if it may be stale.
     package func awaitCurrent(_ id: FileID, in volume: Volume) async -> ChangeError? {
-        guard replicas.readRule(of: volume) != .local,
-            case .failure(let error) = await submit(Mutation(.check, id))
+        let rule = await withCheckedContinuation { continuation in
+            replicas.awaitReadRule(of: volume) { continuation.resume(returning: $0) }
+        }
+        guard rule != .local, case .failure(let error) = await submit(Mutation(.check, id))
         else { return nil }
         return error
     }

@@ -331,7 +331,7 @@ import WireMessages
             logger: .silent)
         _ = try await Self.patiently { try await remote.report(report([])) }
         let request = LeaseRequest(volume: 7, directory: DirectoryID(bits: 1), authority: 1)
-        #expect(await !remote.requestLease(request))
+        #expect(await remote.requestLease(request) == nil)
         await remote.disconnected("uuid-1")
         await pair.end()
     }

@@ -14,8 +14,22 @@ struct ClientRead: Sendable {
     let key: Int
     let id: VolumeID
     let server: Server
-    var mayForward = true
-    let respond: @Sendable (Reply) -> Void
+    private let mayForward: Bool
+    private let respond: @Sendable (Reply) -> Void
+    /// The key's ``History/Key/floor`` when the read arrived.
+    private let floor: Ticks?
+
+    init(
+        key: Int, id: VolumeID, server: Server, mayForward: Bool = true,
+        respond: @escaping @Sendable (Reply) -> Void
+    ) {
+        self.key = key
+        self.id = id
+        self.server = server
+        self.mayForward = mayForward
+        self.respond = respond
+        floor = server.world.oracle.volumes[id]?.keys[key].floor
+    }
 
     private var world: World { server.world }
 
@@ -74,7 +88,10 @@ struct ClientRead: Sendable {
     private func read(_ volume: Volume, isConfirmed: Bool) {
         let content = content(in: volume)
         let host = server.host
-        if let content, isConfirmed { world.checkRead(content, key: key, of: id, on: server) }
+        if let content {
+            world.checkRead(
+                content, key: key, of: id, on: server, isConfirmed: isConfirmed, floor: floor)
+        }
         switch content {
         case nil, .damaged?:
             perform(host.readStep(afterErrorIn: volume, mayForward: mayForward), in: volume)

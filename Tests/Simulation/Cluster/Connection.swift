@@ -195,7 +195,7 @@ final class Connection: @unchecked Sendable {
             authority: leader.catalog.authority, site: leader.catalog.site.state,
             isSiteInDoubt: world.site?.isInDoubt(under: leader) ?? false,
             drainedDirectories: leader.topology.drainedDirectories(of: id),
-            serverCount: world.buckets == nil ? 0 : leader.catalog.serverCount)
+            serverCount: leader.catalog.serverCount)
         guard dueResponse != nil || response != lastResponse else { return }
         let asksForList = dueResponse.take()?.asksForList == true
         lastResponse = response

@@ -156,6 +156,8 @@ final class History {
     var rolledBack: Set<DirectoryID> = []
     /// When each replica last went back in time.
     var rollbacks: [DirectoryID: Ticks] = [:]
+    /// When each replica last ceased to be a member.
+    var departures: [DirectoryID: Ticks] = [:]
     /// Whether a member was removed without a reconfiguration, and none has followed yet.
     var hasLostMember = false
     /// Whether the key in the header of some record was damaged.

@@ -98,6 +98,10 @@ enum Plant: String, CaseIterable, Sendable {
     case newerEpoch
     /// A server that has left the cluster still takes its replicas for current.
     case leaving
+    /// A replica that nobody confirms answers reads by id all the same.
+    case readLease
+    /// A server's term outlasts the exclusion of the holder from one of their volumes.
+    case leaseTerm
     /// A change is begun without asking members that have been quiet.
     case probe
     /// Members do not store an epoch before it is committed.
@@ -243,6 +247,7 @@ enum Plant: String, CaseIterable, Sendable {
         case .gate: [.foreignDisk, .lateDisk]
         case .roles: [.restoreMembers, .crash, .move]
         case .probe: [.crash]
+        case .readLease: [.partition]
         case .ruleReplication, .ruleDiskType, .staleRule: [.delay]
         case .ruleVerification: [.damage]
         default: []
@@ -252,6 +257,7 @@ enum Plant: String, CaseIterable, Sendable {
     var placements: [UInt8] {
         switch self {
         case .singleMark, .verification, .ruleVerification, .gap: [0]
+        case .readLease: [2]
         default: [1, 1, 2]
         }
     }

@@ -72,6 +72,7 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
         if let replicaHost { return replicaHost }
         let host = ReplicaHost(
             self, masters: .unknown, rememberedVersions: world.rememberedVersions)
+        host.follow(masterCount: world.masterCount)
         if isAlive { replicaHost = host }
         return host
     }
@@ -390,11 +391,11 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
     }
 
     func requestLease(
-        on id: VolumeID, from peer: String, _ completion: @escaping @Sendable (Bool) -> Void
+        on id: VolumeID, from peer: String, _ completion: @escaping @Sendable (LeaseGrant?) -> Void
     ) { LeaseCall(from: self, completion).ask(world.machine(at: peer), about: id) }
 
     func requestLease(
-        fromLeader request: LeaseRequest, _ completion: @escaping @Sendable (Bool) -> Void
+        fromLeader request: LeaseRequest, _ completion: @escaping @Sendable (LeaseGrant?) -> Void
     ) { LeaseCall(from: self, completion).askLeader(request) }
 
     func beginMove(of volume: Volume, to directory: DirectoryID) throws -> VolumeMove {

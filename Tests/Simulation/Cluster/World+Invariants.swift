@@ -6,6 +6,7 @@ import Locks
 
 @testable import Cluster
 @testable import Needles
+@testable import Replication
 
 /// Invariants 1 to 5, and what each fault or command excuses.
 extension World {
@@ -75,6 +76,9 @@ extension World {
         let earlier = history.row
         let before = history.row?.members ?? []
         history.row = register.catalog[id].map(folded)
+        for member in before where history.row?[member] != .member {
+            history.departures[member] = now
+        }
         if let row = history.row, row.memberEpoch != earlier?.memberEpoch {
             // The commit of a reconfiguration has the epoch that its first commit began.
             let isReconfigured = row.epoch == earlier?.epoch
@@ -232,16 +236,37 @@ extension World {
         }
     }
 
-    /// A replica that answers as current has every acknowledged change, unless it has not heard of its exclusion.
-    func checkRead(_ content: Content, key: Int, of id: VolumeID, on server: Server) {
-        guard let history = oracle.volumes[id], history.isPromised(key),
-            history.row?[server.machine.directory] == .member, !isOnItsOwn(server, id)
-        else { return }
+    /// A replica that answers a read has every change that was acknowledged before the read arrived.
+    ///
+    /// `floor` is the key's at that time. Where reads need no proof, only a confirmed member is judged.
+    func checkRead(
+        _ content: Content, key: Int, of id: VolumeID, on server: Server, isConfirmed: Bool,
+        floor: Ticks?
+    ) {
+        guard let history = oracle.volumes[id], history.isPromised(key) else { return }
+        let directory = server.machine.directory
+        if !isConfirmed || history.row?[directory] != .member || isOnItsOwn(server, id) {
+            // A lease is no proof against an adoption, or an operator who accepts another replica.
+            let hasLeftByProtocol = (history.departures[directory] ?? .max) > history.suspendedAt
+            guard needsProof(id, on: server), !isConfirmed || hasLeftByProtocol,
+                floor == history.keys[key].floor, content != .damaged,
+                isConfirmed || content != .absent
+            else { return }
+            coverage.count("checked reads at replicas that may be stale")
+        }
         coverage.count("checked reads")
         guard !accepts(content, key: key, of: id) else { return }
         fail(
             history.keys[key].damagedAt == nil ? 1 : 4,
             "\(server.name) answers a read of key \(key) of volume \(id) with \(content)")
+    }
+
+    /// Returns whether the guarantees promise current reads at a replica even while it is cut off.
+    private func needsProof(_ id: VolumeID, on server: Server) -> Bool {
+        guard masterCount >= 3, let volume = server.volumes[id], let file = volume.replicaFile
+        else { return false }
+        return volume.replication.copies > 1 && file.hasUsedEpochs && !file.peers.isEmpty
+            && ![.single, .compatibility].contains(server.host.phase(of: volume))
     }
 
     // MARK: 3: deletions

@@ -7,6 +7,7 @@ import ReplicaControl
 @testable import Cluster
 @testable import Master
 @testable import Needles
+@testable import Replication
 
 /// A broken invariant, by its number in `docs/internals/replication.md`.
 struct Violation: Error, CustomStringConvertible {
@@ -61,6 +62,16 @@ final class World: @unchecked Sendable {
     private(set) var hasOnlyCrashes = false
     /// The only faults are ``Disturbance/outages``, so no ``Excuse`` may apply.
     var hasOnlyOutages = false
+    /// The number of masters that the servers know of; from three on, reads by id need a lease.
+    var masterCount = 1 {
+        didSet {
+            for server in machines.compactMap(\.server) {
+                server.host.follow(masterCount: masterCount)
+            }
+        }
+    }
+    /// The confirmers of release 0.7 have none.
+    var hasLeaseTerms = true
     var needsOperator = false
     var lastDisturbance: Ticks = 0
     var isFaulty = true
@@ -187,6 +198,7 @@ final class World: @unchecked Sendable {
         hasOnlyCrashes = plant == nil && aim == nil && chance(25)
         hasOnlyOutages = plant == nil && rules == nil && !hasErasure && seed % 8 == 5
         if plant == nil, !hasOnlyCrashes, chance(15), !hasOnlyOutages { syncMode = .none }
+        if seed % 7 != 0 { masterCount = 3 }
         if chance(40) { rememberedVersions = pick(1...3) }
         settings.repairDelay = chance(15) ? nil : .seconds(pick(2...20))
         if hasOnlyCrashes { settings.repairDelay = .seconds(900) }

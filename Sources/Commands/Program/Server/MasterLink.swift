@@ -80,7 +80,11 @@ final class MasterLink: MasterPeer, ShardLocator, UnconvertedShardLocator, ToolA
         try await remote.requestReplication(replication, of: volume, from: url)
     }
 
-    func requestLease(_ request: LeaseRequest) async -> Bool { await remote.requestLease(request) }
+    var masterCount: Int { remote.masterCount }
+
+    func requestLease(_ request: LeaseRequest) async -> LeaseGrant? {
+        await remote.requestLease(request)
+    }
 
     func shellVersions() async -> [String] { await remote.versions(ofClients: "adminShell") ?? [] }
 

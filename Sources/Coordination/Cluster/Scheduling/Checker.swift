@@ -303,7 +303,9 @@ struct Checker<Map: ClusterMap> {
             // reconfiguration failed.
             return state.errors[.reconfigure] == nil ? nil : notice
         }
-        notice.servesReads = lostDisks.letsRead(from: status)
+        // Once the others are given up, the next epoch can only have this member's content.
+        let isLast = set.row.members.count == 1 && !status.isWitness && !status.isIncomplete
+        notice.servesReads = isLast || lostDisks.letsRead(from: status)
         if !set.missing.contains(where: { $0.absence == .opening }),
             state.hasReached(Checker.reconnectTime, now: now)
         {

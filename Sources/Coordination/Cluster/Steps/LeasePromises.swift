@@ -4,38 +4,37 @@ package import ReplicaControl
 
 /// The leases that this leader has confirmed, and so has to wait out before an activation.
 struct LeasePromises {
-    private var ends: [VolumeID: [DirectoryID: Duration]] = [:]
-    private var nextCleanup = Duration.zero
+    private var terms = LeaseTerms<DirectoryID>()
 
-    /// Returns whether the replica is a member, and if so promises not to go on without it for a while.
-    mutating func confirm(_ request: LeaseRequest, in catalog: Catalog, now: Duration) -> Bool {
+    /// Confirms the replica if it is a member, and then promises not to go on without it for a while.
+    mutating func confirm(
+        _ request: LeaseRequest, in catalog: Catalog, now: Duration, freshTerm: UInt64
+    ) -> LeaseGrant? {
         guard catalog.authority == request.authority, let row = catalog[request.volume],
             row.stage == .established, row.mode != .compatibility, row[request.directory] == .member
-        else { return false }
-        if now >= nextCleanup {
-            ends = ends.filter { $0.value.values.contains { $0 > now } }
-            nextCleanup = now + LeaseRequest.promiseTime
-        }
-        ends[request.volume, default: [:]][request.directory] = now + LeaseRequest.promiseTime
-        return true
+        else { return nil }
+        return terms.confirm(request.directory, in: request.volume, now: now) { freshTerm }
     }
 
-    /// Returns when an epoch with these members may begin, in the time since the election.
+    /// Revokes the other replicas' leases, and returns when an epoch with these members may begin.
     ///
-    /// The previous leader may have confirmed any replica just before that.
-    func end(of volume: VolumeID, except members: [DirectoryID]) -> Duration {
-        (ends[volume] ?? [:]).filter { !members.contains($0.key) }.values
-            .reduce(LeaseRequest.promiseTime, max)
+    /// The time counts from the election, just before which the previous leader may have confirmed any.
+    mutating func end(of set: ReplicaSet, except members: [DirectoryID]) -> Duration {
+        let own = terms.revoke(in: set.id, except: members)
+        return set.kind.holdsNames || set.wanted > 1 ? max(own, LeaseRequest.promiseTime) : own
     }
 }
 
 extension Executor {
-    /// Answers the request of a replica that reaches too few other members.
-    package func confirm(_ request: LeaseRequest) async throws(StepError) -> Bool {
+    /// Answers the request of a replica that reaches too few other members; `freshTerm` is random.
+    package func confirm(_ request: LeaseRequest, freshTerm: UInt64) async throws(StepError)
+        -> LeaseGrant?
+    {
         // A leader that was frozen or cut off has not heard of its successor's exclusions.
         try await environment.confirmLeadership()
         return try environment.withState { scheduler, map, conditions in
-            scheduler.leases.confirm(request, in: map.catalog, now: conditions.now)
+            scheduler.leases.confirm(
+                request, in: map.catalog, now: conditions.now, freshTerm: freshTerm)
         }
     }
 }

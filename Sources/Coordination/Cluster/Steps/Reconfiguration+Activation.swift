@@ -72,9 +72,9 @@ extension Reconfiguration {
     ///
     /// The epoch is committed, so such a replica gets no further one.
     private func awaitLeases(except members: [ObservedReplica]) async throws(StepError) {
-        guard set.kind.holdsNames, job.job.kind != .create else { return }
+        guard job.job.kind != .create else { return }
         let left = try job.environment.withState { scheduler, _, conditions in
-            scheduler.leases.end(of: id, except: members.map(\.directory)) - conditions.now
+            scheduler.leases.end(of: set, except: members.map(\.directory)) - conditions.now
         }
         if left > .zero { try await job.environment.sleep(left) }
     }

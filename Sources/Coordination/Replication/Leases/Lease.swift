@@ -3,11 +3,14 @@ import ReplicaControl
 
 /// The time until which no change can be acknowledged without a replica.
 ///
-/// A replica that is cut off does not hear of its exclusion. So it answers for names only if other
-/// members or the leader have just confirmed it; see `docs/internals/buckets.md`.
+/// A replica that is cut off does not hear of its exclusion. So it answers reads only if other
+/// members or the leader have just confirmed it; see `docs/internals/replication.md`.
 final class Lease: Sendable {
     /// Asks for a confirmation, and calls its argument once with the result.
     typealias Renewal = @Sendable (@escaping @Sendable (Bool) -> Void) -> Void
+
+    /// How long a read by id tries to get a lease, which outlasts an election.
+    static let patience = Duration.seconds(8)
 
     private struct Waiter {
         let arrival: Duration
@@ -18,29 +21,50 @@ final class Lease: Sendable {
         var end = Duration.zero
         var isRenewing = false
         var waiters: [Waiter] = []
+        /// When the first and the last of the renewals began that have failed in a row.
+        var failures: ClosedRange<Duration>?
     }
 
     private let state = Mutex(State())
 
     /// Returns whether the lease covers a request that arrives at `now`, and has no renewal due.
     func isFresh(at now: Duration) -> Bool {
-        state.withLock { now < $0.end - ($0.isRenewing ? .zero : LeaseRequest.leaseTime / 2) }
+        state.withLock { now < $0.end - LeaseRequest.leaseTime / 2 }
     }
 
-    /// Tells `completion` whether the lease covers a request that arrives now, and renews it.
+    /// Takes a confirmation that is valid until `end`, and returns the end of the lease.
+    @discardableResult
+    func extend(to end: Duration) -> Duration {
+        state.withLock { state in
+            state.end = max(state.end, end)
+            return state.end
+        }
+    }
+
+    /// Returns until when a read by id that arrives at `now` keeps trying.
     ///
-    /// In the second half of a lease, the request goes on while the renewal runs.
+    /// The time counts from the start of an outage, so that a server which stays cut off refuses promptly.
+    func deadline(at now: Duration) -> Duration {
+        let since = state.withLock { state -> Duration? in
+            guard let failures = state.failures, failures.lowerBound >= state.end,
+                now < failures.upperBound + Self.patience
+            else { return nil }
+            return failures.lowerBound
+        }
+        return (since ?? now) + Self.patience
+    }
+
+    /// Tells `completion` whether the lease covers a request that arrives now, if need be after a renewal.
     func cover(
         _ environment: any ReplicaEnvironment, renewal: @escaping Renewal,
         _ completion: @escaping @Sendable (Bool) -> Void
     ) {
         let now = environment.now
         let (verdict, wasRenewing) = state.withLock { state -> (Bool?, Bool) in
-            defer { state.isRenewing = true }
-            if now < state.end { return (true, state.isRenewing) }
+            if now < state.end { return (true, true) }
             guard state.waiters.count < Replica.waiterLimit else { return (false, true) }
             state.waiters.append(Waiter(arrival: now, completion: completion))
-            return (nil, state.isRenewing)
+            return (nil, exchange(&state.isRenewing, with: true))
         }
         if !wasRenewing { renew(environment, renewal) }
         verdict.map(completion)
@@ -49,11 +73,20 @@ final class Lease: Sendable {
     private func renew(_ environment: any ReplicaEnvironment, _ renewal: @escaping Renewal) {
         // The confirmer's promise begins at an unknown time before its answer arrives, so only the
         // request can start the lease. A late answer still covers the requests of that time.
-        let end = environment.now + LeaseRequest.leaseTime
+        let start = environment.now
+        let end = start + LeaseRequest.leaseTime
         renewal { [self] isConfirmed in
             let (answered, hasLater) = state.withLock { state in
-                assert(state.isRenewing && end >= state.end, "renewals do not overlap")
-                if isConfirmed { state.end = end }
+                assert(state.isRenewing, "renewals do not overlap")
+                if isConfirmed {
+                    state.end = max(state.end, end)
+                } else if let known = state.failures, known.lowerBound >= state.end,
+                    start < known.upperBound + Self.patience
+                {
+                    state.failures = known.lowerBound...max(start, known.upperBound)
+                } else {
+                    state.failures = start...start
+                }
                 let answered = state.waiters.filter { !isConfirmed || $0.arrival < end }
                 state.waiters.removeAll { !isConfirmed || $0.arrival < end }
                 state.isRenewing = !state.waiters.isEmpty

@@ -5,6 +5,9 @@ import ReplicaControl
 
 /// One attempt of a replica to be confirmed: by the other members, or else by the leader.
 final class LeaseRound: Sendable {
+    /// Takes one confirmation, also if it comes after the round has ended.
+    typealias Note = @Sendable (LeaseGrant, Grants.Grantor) -> Void
+
     /// How long the members may take before the leader is asked too, which costs it a commit.
     private static let memberTime = Duration.milliseconds(250)
 
@@ -19,25 +22,27 @@ final class LeaseRound: Sendable {
 
     private let request: LeaseRequest
     private let environment: any ReplicaEnvironment
+    private let note: Note
     private let completion: @Sendable (Bool) -> Void
     private let progress: Mutex<Progress>
 
     /// Asks `members`, of which `needed` must confirm; without any, only the leader is asked.
     static func run(
         _ request: LeaseRequest, members: [String], needed: Int,
-        _ environment: any ReplicaEnvironment,
+        _ environment: any ReplicaEnvironment, note: @escaping Note,
         _ completion: @escaping @Sendable (Bool) -> Void
     ) {
         let round = LeaseRound(
             request, Progress(needed: needed, pendingMembers: members.count), environment,
-            completion)
+            note, completion)
         guard !members.isEmpty else { return round.askLeader() }
         environment.after(memberTime) { round.askLeader() }
         for member in members {
-            environment.requestLease(on: request.volume, from: member) { isConfirmed in
+            environment.requestLease(on: request.volume, from: member) { grant in
+                if let grant { note(grant, .member(member)) }
                 round.update { progress in
                     progress.pendingMembers -= 1
-                    if isConfirmed { progress.needed -= 1 }
+                    if grant != nil { progress.needed -= 1 }
                 }
             }
         }
@@ -45,10 +50,12 @@ final class LeaseRound: Sendable {
 
     private init(
         _ request: LeaseRequest, _ progress: Progress, _ environment: any ReplicaEnvironment,
+        _ note: @escaping Note,
         _ completion: @escaping @Sendable (Bool) -> Void
     ) {
         self.request = request
         self.environment = environment
+        self.note = note
         self.completion = completion
         self.progress = Mutex(progress)
     }
@@ -56,8 +63,9 @@ final class LeaseRound: Sendable {
     private func askLeader() {
         let isDue = progress.withLock { !exchange(&$0.hasAskedLeader, with: true) && !$0.isOver }
         guard isDue else { return }
-        environment.requestLease(fromLeader: request) { [self] isConfirmed in
-            update { if isConfirmed { $0.needed = 0 } else { $0.hasLeaderFailed = true } }
+        environment.requestLease(fromLeader: request) { [self] grant in
+            if let grant { note(grant, .leader(request.directory)) }
+            update { if grant != nil { $0.needed = 0 } else { $0.hasLeaderFailed = true } }
         }
     }
 

@@ -1,6 +1,6 @@
 package import Model
 
-/// A replica's request that the leader confirm its membership; see `docs/internals/buckets.md`.
+/// A replica's request that the leader confirm its membership; see `docs/internals/replication.md`.
 package struct LeaseRequest: Sendable, Hashable {
     /// How long a confirmation is valid, counted from the request.
     package static let leaseTime = Duration.seconds(1)
@@ -23,8 +23,20 @@ package struct LeaseRequest: Sendable, Hashable {
     }
 }
 
+/// The confirmation that a replica is a member.
+package struct LeaseGrant: Sendable, Hashable {
+    /// A number that the confirmer changes whenever it stops confirming any replica of the holder.
+    ///
+    /// A grant therefore extends all earlier ones of its term. Release 0.7 has no terms, and sends 0.
+    package let term: UInt64
+
+    package init(term: UInt64) { self.term = term }
+}
+
 /// A volume server's way to ask the leader for a lease.
 package protocol LeaseGrantor: Sendable {
-    /// Returns whether the leader has confirmed the replica; without a leader, the result is `false`.
-    func requestLease(_ request: LeaseRequest) async -> Bool
+    /// The number of masters that the server knows, also from before its start.
+    var masterCount: Int { get }
+    /// Returns the leader's confirmation of the replica; without a leader, the result is `nil`.
+    func requestLease(_ request: LeaseRequest) async -> LeaseGrant?
 }

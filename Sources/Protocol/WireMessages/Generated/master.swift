@@ -228,16 +228,19 @@ public struct MasterPb_LeaseRequest: WireMessage {
 
 public struct MasterPb_LeaseResponse: WireMessage {
     public var isMember = false
+    public var term: UInt64 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
         switch field {
         case 1: try reader.read(&isMember)
+        case 2: try reader.read(&term)
         default: reader.keep()
         }
     }
     public func write(to writer: inout WireWriter) {
         writer.write(1, isMember)
+        writer.write(2, term)
     }
 }
 

@@ -71,6 +71,7 @@ final class BucketRun: @unchecked Sendable {
         world.settings.vacuumInterval = world.chance(40) ? .seconds(12) : nil
         world.settings.auditInterval = world.chance(35) ? .seconds(8) : nil
         world.scrubsAmongFaults = world.chance(50)
+        if world.seed % 3 != 0 { world.masterCount = 3 }
         world.addMachines(shape.racks, directories: world.chance(35) ? 2 : 1)
         world.propose(.enableCatalog(authority: world.generator.next() | 1))
         world.elect(after: 0)
