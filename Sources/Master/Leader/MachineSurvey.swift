@@ -89,14 +89,25 @@ struct Surveyor: Sendable {
         return survey
     }
 
+    /// A request's timeout covers neither the dial nor the TLS handshake, so a timer ends the wait.
     private func answersHTTP(_ master: PeerAddress) async -> Bool {
-        let response = try? await http.send {
-            var request = ClientRequest(
-                address: master.http, head: ClientRequest.head("GET", "/healthz", to: master.http))
-            request.timeout = Self.timeout
-            return request
+        let (results, sink) = AsyncStream.makeStream(of: Bool.self)
+        let timer = Task {
+            try await Task.sleep(for: Self.timeout)
+            sink.yield(false)
         }
-        return response != nil
+        defer { timer.cancel() }
+        Task {
+            let response = try? await http.send {
+                var request = ClientRequest(
+                    address: master.http,
+                    head: ClientRequest.head("GET", "/healthz", to: master.http))
+                request.timeout = Self.timeout
+                return request
+            }
+            sink.yield(response != nil)
+        }
+        return await results.first { _ in true } ?? false
     }
 
     private func answersRPC(_ master: PeerAddress) async -> Bool {
