@@ -53,6 +53,10 @@ package struct GatewayRegistry: Sendable {
                 shared.topology.server(at: $0).map { !$0.isSilent } ?? false
             }
         }
+        if let report, !report.failures.isEmpty {
+            reply.isIsolated = GatewayReach.isIsolated(
+                report, beside: rows.compactMap(\.report), in: core.topology)
+        }
         if report?.isStopping == true {
             // This master may stop next, in the same process.
             try? await store()

@@ -80,6 +80,8 @@ package struct GatewayReport: Sendable, Codable {
         package var time: Int64
         /// Those of the report's suspects that are up, so that a failure is the gateway's own problem.
         package var upServers: [String] = []
+        /// Whether the gateway fails with most machines, while another gateway can use all.
+        package var isIsolated: Bool?
         /// The address of the cluster's Pushgateway, if it has one.
         package var metricsAddress: String?
         package var metricsIntervalSeconds: Int?

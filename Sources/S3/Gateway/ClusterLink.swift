@@ -25,6 +25,8 @@ package final class ClusterLink: Sendable {
     private let clock = Stopwatch()
     /// The volume servers that could not be reached, or have refused a request, since the last report.
     private let suspects = Mutex<Set<String>>([])
+    /// When the leader has last said that this gateway is isolated, unless it has said otherwise since.
+    private let isolatedAt = Mutex<ContinuousClock.Instant?>(nil)
     /// The source of tags, which must differ but need not be secret.
     private let generator = Mutex(SeededGenerator(seed: .random(in: .min ... .max)))
 
@@ -57,6 +59,17 @@ extension ClusterLink.OnLoop {
     private static let probeTimeout = Duration.seconds(3)
     /// The number of characters that a report keeps of a reason.
     private static let reasonLimit = 300
+    /// How long the leader's word on isolation counts, which outlasts a report and its probes.
+    private static let isolationTime = Duration.seconds(20)
+
+    /// Whether other gateways can use machines that this one cannot; see ``GatewayReport/Reply``.
+    var isIsolated: Bool {
+        link.isolatedAt.withLock { $0 }.map { .now - $0 < Self.isolationTime } ?? false
+    }
+
+    func noteIsolation(_ isIsolated: Bool) {
+        link.isolatedAt.withLock { $0 = isIsolated ? .now : nil }
+    }
 
     /// Returns and forgets the servers that have failed since the last call.
     func takeSuspects() -> Set<String> { link.suspects.withLock { exchange(&$0, with: []) } }

@@ -9,7 +9,7 @@ import Sockets
 /// The gateway is ready if it can read some bucket's names from a current replica, on a server whose
 /// disks do not all hang. It needs no leader for that, because the loss of the masters stops no read.
 /// While the leader has no bucket to test, a server with a working disk is enough. A gateway whose
-/// machine is cut off is not ready, and neither is one on a mirror's fenced site.
+/// machine is cut off from most others is not ready, and neither is one on a mirror's fenced site.
 final class Readiness: Sendable {
     /// One check, whose result all callers share until it expires.
     private struct Check {
@@ -41,6 +41,7 @@ final class Readiness: Sendable {
     init(_ cache: BucketCache) { self.cache = cache }
 
     func isReady(_ cluster: ClusterLink.OnLoop) async -> Bool {
+        guard !cluster.isIsolated else { return false }
         let result = latest.withLock { latest in
             if let latest, latest.isValid(at: cluster.now) { return latest.result }
             let result = Task { [self] in

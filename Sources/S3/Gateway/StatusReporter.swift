@@ -93,6 +93,7 @@ package final class StatusReporter: Sendable {
         // The leader read its clock at some moment of the call.
         let lead = min(max(answer.time, before), Int64(clamping: WallClock.seconds)) - answer.time
         let failures = await cluster.probe(answer.upServers)
+        cluster.noteIsolation(answer.isIsolated == true && !failures.isEmpty)
         state.withLock { state in
             state.clockLead = abs(lead) > ClockTrust.tolerance ? lead : 0
             state.failures = failures
