@@ -22,6 +22,8 @@ package struct UploadTrial {
         case tooFewServers(String)
         /// A server was chosen, but has not created the volume.
         case creationFails(error: String, advertised: String, callsFrom: String)
+        /// The replicas would fit, if it were not for a server that is out of contact, or a failed disk.
+        case outage(String)
         case overQuota
     }
 
@@ -143,7 +145,14 @@ package struct UploadTrial {
         if let lack = topology.lackOfServers(for: key.replication, diskType: key.diskType) {
             return .tooFewServers(lack)
         }
-        let failing = Candidates(topology, key).servers.filter {
+        let candidates = Candidates(topology, key)
+        if let reason = candidates.reason(.contact) ?? candidates.reason(.disk),
+            !key.replication.fits(on: candidates.able()),
+            key.replication.fits(on: candidates.able(despite: [.contact, .disk]))
+        {
+            return .outage(reason)
+        }
+        let failing = candidates.servers.filter {
             $0.hindrance == .failure || topology.volumes.isEmpty
         }
         return failedCreation(on: failing.map(\.node)) ?? .noRoom(diskType: key.diskType)

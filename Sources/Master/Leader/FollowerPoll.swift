@@ -17,6 +17,9 @@ package final class FollowerPoll: Sendable {
     /// The time until the poll that confirms that another master should lead.
     private static let recheck = Duration.milliseconds(500)
 
+    /// The number of polls in a row that a follower may miss, as one does that has just started.
+    private static let missLimit = 2
+
     /// One follower's answer.
     package struct Report: Sendable {
         package internal(set) var address: String
@@ -37,6 +40,16 @@ package final class FollowerPoll: Sendable {
     }
 
     private let latest = Mutex<[NodeID: Report]>([:])
+
+    /// The polls in a row that each follower has not answered, although Raft reached it.
+    private let misses = Mutex<[NodeID: Int]>([:])
+
+    /// Returns the followers that take part in Raft, but whose gRPC port the leader cannot call.
+    package func uncallable(_ core: MasterCore) -> [PeerAddress] {
+        let misses = misses.withLock { $0 }
+        return core.raftStatus.membership.members.filter { (misses[$0.id] ?? 0) > Self.missLimit }
+            .compactMap { core.configuration.master($0.address) }
+    }
 
     /// The last report of each follower, sorted by address.
     package var reports: [Report] {
@@ -84,12 +97,19 @@ package final class FollowerPoll: Sendable {
             let isDisabled = status.stopped != nil && core.ownReport.directoryProblem != nil
             let leader = followers.first { isDisabled && answers[$0.id]?.isLeader == true }
             if core.masters.setPolledLeader(leader) { core.handleRaftStatus() }
+            let alive = core.isLeading ? core.raftStatus.progress.filter(\.isAlive).map(\.id) : []
+            let missed = followers.map(\.id).filter { alive.contains($0) && answers[$0] == nil }
+            misses.withLock { old in
+                old = Dictionary(uniqueKeysWithValues: missed.map { ($0, (old[$0] ?? 0) + 1) })
+            }
             guard core.isLeading else { continue }
             core.change {
                 $0.topology.replicationFlags = replicationFlags(
                     beside: core.configuration, core.raftStatus)
             }
             guard let machines, let own = await own else { continue }
+            let unreached = machines.map(\.id).filter { !own.reached.contains($0) }
+            if !unreached.isEmpty { core.change { $0.topology.suspectServers(of: unreached) } }
             let fit = core.raftStatus.progress.filter {
                 $0.isAlive && !$0.isStalled && status.membership.isVoter($0.id)
             }

@@ -1,3 +1,4 @@
+import Allocation
 import Cluster
 import Locks
 import Log
@@ -66,6 +67,8 @@ struct PingRecord {
     var isUnreachable = false
     /// The server's count of heartbeats when it last answered.
     var answeredAt: UInt64?
+    /// Whether a survey has failed to reach the server since then.
+    var hasMissedSurvey = false
 }
 
 extension Topology {
@@ -91,7 +94,15 @@ extension Topology {
             let isLate =
                 server.silentSeconds >= patience && server.pings.answeredAt != server.heartbeatCount
             return isLate || server.pings.misses > 0 || !server.pending.isEmpty
-                || reported.contains(server.url) || slow.contains(server.key)
+                || server.pings.hasMissedSurvey || reported.contains(server.url)
+                || slow.contains(server.key)
+        }
+    }
+
+    /// Has the servers of these directories pinged, since a blocked port shows in no heartbeat.
+    mutating func suspectServers(of directories: [DirectoryID]) {
+        for key in directories.compactMap({ server(holding: $0)?.key }) {
+            withServer(key) { $0.pings.hasMissedSurvey = true }
         }
     }
 

@@ -143,5 +143,11 @@ import Testing
         #expect(topology.suspects(beside: []).map(\.key) == [key])
         let answered = topology.noteAnsweredPing(of: key)
         #expect(answered == servers[0].url && topology.suspects(beside: []).isEmpty)
+
+        // A survey has the server pinged although nothing waits for it.
+        topology.suspectServers(of: try #require(topology.server(key)).directories.map(\.id))
+        #expect(topology.suspects(beside: []).map(\.key) == [key])
+        _ = topology.noteAnsweredPing(of: key)
+        #expect(topology.suspects(beside: []).isEmpty)
     }
 }

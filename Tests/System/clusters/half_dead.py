@@ -6,7 +6,7 @@ A cell is named FAULT-VICTIM-LAYOUT, such as `hung-leader-002`. `--only` takes p
     dead, readonly      the disk fails every call, or every write; a new disk ends the fault, with a restart unless -eachDisk is set
     hung, full          the disk is frozen, or has no free block
     incoming, outgoing  the connections from the other machines are dropped, or those to them
-    port8080            the other machines cannot reach one port; `--ports 8080,18080,9333,19333` makes cells for more
+    port8080            the other machines cannot reach one port; likewise 18080, 9333 and 19333
     link                the victim and a follower cannot reach each other
 
     leader, follower    the machine that the fault hits
@@ -30,6 +30,7 @@ import fnmatch
 import itertools
 import json
 import random
+import re
 import shutil
 import signal
 import subprocess
@@ -53,7 +54,8 @@ from skips import skip
 from timed_load import BUCKET, LARGE_BYTES, MASTER_PORT, REQUEST_SECONDS, TimedLoad
 
 DISK_FAULTS = "dead", "hung", "full", "readonly"
-SERVER_PORTS = "{ 8080, 18080, 9333, 19333 }"
+PORTS = "8080", "18080", "9333", "19333"
+SERVER_PORTS = f"{{ {', '.join(PORTS)} }}"
 CHANGES, READS = ("put", "upload"), ("get", "list", "download")
 RECOVERY_SECONDS = 30
 TARGET_SECONDS = {"put": 15, "get": 5}
@@ -66,9 +68,9 @@ HEALING_SECONDS = 120
 ID_LIMIT, EMPTY_LIMIT = 40, 23
 
 
-def cell_names(ports):
+def cell_names():
     victims = "leader", "follower"
-    faults = *DISK_FAULTS, "incoming", "outgoing", *(f"port{port}" for port in ports), "link"
+    faults = *DISK_FAULTS, "incoming", "outgoing", *(f"port{port}" for port in PORTS), "link"
     return ([f"{fault}-{victim}-{layout}" for fault in faults for victim in victims for layout in ("001", "002")]
             + [f"{fault}-{victim}-{layout}" for fault in DISK_FAULTS for victim in victims for layout in ("each001", "each002")]
             + [f"{fault}-leader-{layout}" for fault in DISK_FAULTS for layout in ("one001", "one002")])
@@ -243,6 +245,8 @@ class Cell:
         self.expect(any(trouble["effect"] != "note" for trouble in report["troubles"]), f"status is healthy during the fault {fault}")
         self.expect(report["clients"]["puts"]["state"] != "fail", f"status says that puts fail: {report['clients']}")
         self.expect(report["clients"]["gets"]["state"] != "fail", f"status says that gets fail: {report['clients']}")
+        remedies = " ".join(trouble.get("remedy", "") for trouble in report["troubles"])
+        self.expect(not re.search("weed volume (replication|delete)", remedies), f"status advises a lasting change: {remedies}")
         self.leaders.append(leader.host)
         changes = sum(one != other for one, other in itertools.pairwise([first_leader.host, *self.leaders]))
         self.expect(changes <= 1, f"the leader has changed {changes} times")
@@ -316,7 +320,6 @@ def run_cell(name, options):
 def main():
     parser = base_parser(__doc__.splitlines()[0])
     parser.add_argument("--only", default="*", help="patterns of cells, with commas")
-    parser.add_argument("--ports", default="8080", help="the ports that get cells of their own, with commas")
     parser.add_argument("--jobs", type=int, default=4, help="how many cells run at once")
     parser.add_argument("--list", action="store_true", help="print the names of the cells")
     parser.add_argument("--cell", help=argparse.SUPPRESS)
@@ -325,7 +328,7 @@ def main():
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     if options.cell:
         sys.exit(0 if run_cell(options.cell, options) else 1)
-    names = [name for name in cell_names(options.ports.split(",")) if any(fnmatch.fnmatch(name, pattern) for pattern in options.only.split(","))]
+    names = [name for name in cell_names() if any(fnmatch.fnmatch(name, pattern) for pattern in options.only.split(","))]
     if not names:
         fail(f"no cell matches {options.only}; --list prints them")
     if options.list:

@@ -370,10 +370,10 @@ extension Advice {
     private var stale: HealthIssue? {
         // Skip volumes with a job: the leader is already deleting their stale replicas.
         let found = replicas(.stale).filter { volume, issue, _ in
-            // An excluded replica that cannot write is going to rejoin, unless it is replaced.
-            let isUnwritable =
-                issue.directory.flatMap(volume.set.replica(in:))?.isUnwritable == true
-            return volume.job == nil && (volume.set.isWhole || !isUnwritable)
+            // An excluded replica that cannot take changes is going to rejoin, unless it is replaced.
+            let replica = issue.directory.flatMap(volume.set.replica(in:))
+            let isHindered = replica.map { $0.isUnwritable || $0.server.isOutOfContact } == true
+            return volume.job == nil && (volume.set.isWhole || !isHindered)
         }
         guard let delete = found.first.flatMap({ remedy(.stale, of: $0.volume) }) else {
             return nil

@@ -74,7 +74,10 @@ struct HealthIssues {
                 + "`-peers=<a master that is kept>`.")
         let unreachable = HealthIssue(
             .attention, "A master is not reached at the address it advertises",
-            reasons: reasons(.unreachableAddress),
+            reasons: reasons(.unreachableAddress)
+                + core.followers.uncallable(core).map {
+                    "\($0.http) runs, but the leader cannot call its port \($0.grpcPort)"
+                },
             remedy:
                 "Clients and volume servers are sent to that address. Check its `-ip` and `-ip.bind`, "
                 + "DNS and firewalls.")

@@ -107,9 +107,11 @@ struct RepairAdvice {
             return
                 "\(lack) Make the disk of \(unwritable.listed(5)) writable again, or add a server."
         }
-        // A reboot must not cost a volume its replication, unless clients cannot wait.
+        // A reboot or a broken link must not cost a volume its replication, unless clients cannot wait.
         let absence = volume.state?.degradedSince.map { view.conditions.now - $0 } ?? .zero
-        let isAway = volume.set.awaited.contains { $0.server == nil }
+        let isAway =
+            volume.set.awaited.contains { $0.server == nil }
+            || view.topology.connectedServers.contains(where: \.isOutOfContact)
         if advice.isWritable, isAway, ShortOutage.covers(absence, view) {
             return "If a server is lost for good, see \"Replace a machine\" in the manual."
         }

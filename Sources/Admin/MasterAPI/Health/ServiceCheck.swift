@@ -163,7 +163,7 @@ extension UploadTrial.Obstacle {
         switch self {
         case .noRoom(let type):
             "too few working \(type.isEmpty ? "" : "\(type) ")disks have room for a new volume"
-        case .tooFewServers(let reason): reason
+        case .tooFewServers(let reason), .outage(let reason): reason
         case .creationFails: "a server fails to create the new volume"
         case .overQuota: "the quota is reached"
         }

@@ -11,3 +11,8 @@ enum ShortOutage {
         absence < (view.scheduler.settings.repairDelay ?? usualLimit)
     }
 }
+
+extension ConnectedServer {
+    /// Whether the server is connected, but has to become reachable before its replicas can catch up.
+    var isOutOfContact: Bool { isSilent || isUnlinked }
+}
