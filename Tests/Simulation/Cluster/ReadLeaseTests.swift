@@ -67,7 +67,7 @@ private let masters = Array(Network.firstMaster..<Network.nodes)
         World.play(racks: [2]) { world in
             world.masterCount = 3
             let id = try world.makeVolume(1, on: [0, 1])
-            for machine in world.machines { machine.cutPower() }
+            for machine in world.machines { machine.crash() }
             world.machines[0].start()
             try world.run(for: 20 * second)
             try world.expect(try world.get(0, in: id, on: 0) == .miss(503), "a refusal")

@@ -75,6 +75,7 @@ final class OutageRun: @unchecked Sendable {
     private func setUp() throws(Violation) {
         site.replication = ReplicaPlacement(stored: world.seed.isMultiple(of: 2) ? 1 : 2)
         world.isFaulty = false
+        world.masterCount = 3
         world.settings.repairDelay = .seconds(900)
         world.addMachines([3], directories: 1)
         world.propose(.enableCatalog(authority: 1))

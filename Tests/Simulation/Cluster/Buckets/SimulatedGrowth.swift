@@ -49,7 +49,9 @@ final class SimulatedGrowth: @unchecked Sendable {
     }
 
     private func writableVolume(in layout: LayoutKey, by leader: Leader) -> VolumeID? {
-        guard let slots = leader.topology.layouts.first(where: { $0.key == layout })?.slots else {
+        var key = layout
+        if site.plant == .reducedForGood { key.replication = leader.topology.placement(of: layout) }
+        guard let slots = leader.topology.layouts.first(where: { $0.key == key })?.slots else {
             return nil
         }
         return world.pick(from: slots.indices.map { slots[$0].volume })
