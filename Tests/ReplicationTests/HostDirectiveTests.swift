@@ -94,19 +94,20 @@ struct HostDirectiveTests {
         try await HostNetwork.run(1) { network in
             let node = network[0]
             let heard = Mutex<[ReadRule]>([])
-            node.host.awaitReadRule(of: node.volume) { rule in heard.withLock { $0.append(rule) } }
+            node.host.reads.awaitRule(of: node.volume) { rule in heard.withLock { $0.append(rule) }
+            }
             network.advance()
-            #expect(node.host.readRule(of: node.volume) == .pending)
+            #expect(node.host.reads.rule(of: node.volume) == .pending)
             network.advance(ReplicaHost.readTimeout)
             let rules = heard.withLock { $0 }
             #expect(rules == [.unconfirmed])
             try await node.perform(0, .standBy(Standby(isMember: true, witnesses: ["1"])))
-            #expect(node.host.readRule(of: node.volume) == .witnesses(["1"], isMember: true))
+            #expect(node.host.reads.rule(of: node.volume) == .witnesses(["1"], isMember: true))
             try await network.activate(1)
             try await node.perform(2, Self.fence)
-            #expect(node.host.readRule(of: node.volume) == .local)
+            #expect(node.host.reads.rule(of: node.volume) == .local)
             try await node.perform(2, .standBy(Standby(isMember: false, witnesses: [])))
-            #expect(node.host.readRule(of: node.volume) == .witnesses([], isMember: false))
+            #expect(node.host.reads.rule(of: node.volume) == .witnesses([], isMember: false))
         }
     }
 

@@ -16,7 +16,7 @@ package enum ReadRule: Sendable, Hashable {
     case remembered([String], epoch: UInt64)
     /// Like ``remembered(_:epoch:)``, but the replica itself must not serve; see ``ReadProof``.
     case unproven([String], epoch: UInt64)
-    /// Not known yet; see ``ReplicaHost/awaitReadRule(of:_:)``.
+    /// Not known yet; see ``ReadRouter/awaitRule(of:_:)``.
     case pending
 }
 

@@ -13,7 +13,8 @@ extension ReplicaHost {
 
     /// Returns whether a replica has every acknowledged change, so that it may say that a file is absent.
     package func isCurrent(_ volume: Volume) -> Bool {
-        guard let replica = readingReplica(volume), standing(of: replica).rule == .local,
+        guard let replica = reads.readingReplica(volume),
+            reads.standing(of: replica).rule == .local,
             !volume.isIncomplete
         else { return false }
         let isUncompared = replica.state.withLock { $0.isUnmanaged ? nil : $0.isUncompared }

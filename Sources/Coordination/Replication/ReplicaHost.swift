@@ -86,6 +86,9 @@ package final class ReplicaHost: Sendable {
     /// The leases that prove a replica current.
     package var leases: Leases { Leases(host: self) }
 
+    /// Where clients' reads are served.
+    package var reads: ReadRouter { ReadRouter(host: self) }
+
     /// Notes from a heartbeat response how many servers could take the place of a member.
     package func follow(serverCount: Int) {
         self.serverCount.store(serverCount, ordering: .relaxed)
@@ -381,112 +384,6 @@ package final class ReplicaHost: Sendable {
             }
         }
         if !isQueued { completion(.failure(.local(.overloaded(ref.volume)))) }
-    }
-
-    // MARK: Reads
-
-    /// Returns where to serve a client's read.
-    package func readRule(of volume: Volume) -> ReadRule {
-        readingReplica(volume).map { rule(of: $0, standing: standing(of: $0).rule) } ?? .unconfirmed
-    }
-
-    /// Returns the rule without regard to leases, which suffices for a change, since that has an epoch.
-    package func standing(of volume: Volume) -> ReadRule {
-        readingReplica(volume).map { standing(of: $0).rule } ?? .unconfirmed
-    }
-
-    private func rule(of replica: Replica, standing: ReadRule) -> ReadRule {
-        hasThreeMasters ? ReadProof(host: self, replica: replica).rule(for: standing) : standing
-    }
-
-    /// Returns the replica that answers reads, which is the successor's once the volume was replaced.
-    func readingReplica(_ volume: Volume) -> Replica? {
-        replica(volume) ?? volume.successor.flatMap(replica)
-    }
-
-    /// Calls `completion`, on any thread, with the rule once it is no longer ``ReadRule/pending``.
-    package func awaitReadRule(
-        of volume: Volume, _ completion: @escaping @Sendable (ReadRule) -> Void
-    ) {
-        awaitReadRule(of: volume, leaseDeadline: nil, completion)
-    }
-
-    private func awaitReadRule(
-        of volume: Volume, leaseDeadline: Duration?,
-        _ completion: @escaping @Sendable (ReadRule) -> Void
-    ) {
-        guard let replica = readingReplica(volume) else {
-            return completion(.unconfirmed)
-        }
-        let (known, generation) = standing(of: replica)
-        guard known != .pending else {
-            let deadline = replica.openedAt + ReplicaHost.readTimeout
-            let waits = wait(for: replica, since: generation, until: deadline) { [self] in
-                awaitReadRule(of: volume, leaseDeadline: leaseDeadline, completion)
-            }
-            if !waits { completion(rule(of: replica, standing: Self.ruleWithoutLeader(volume))) }
-            return
-        }
-        let found = rule(of: replica, standing: known)
-        guard found == .pending else { return completion(found) }
-        let deadline = leaseDeadline ?? replica.lease.deadline(at: environment.now)
-        ReadProof(host: self, replica: replica).awaitLease(until: deadline) { [self] result in
-            if let result { return completion(result) }
-            awaitReadRule(of: volume, leaseDeadline: deadline, completion)
-        }
-    }
-
-    /// Returns the next step of a read that has not found `key` in the local replica.
-    package func readStep(
-        afterMissing key: NeedleKey, in volume: Volume, isConfirmed: Bool, mayForward: Bool
-    ) -> ReadStep {
-        let isUnprotected = volume.replication.copies > 1 && members(of: volume) == nil
-        // An index that cannot be read does not prove that the replica has ever had the key.
-        let mayHaveMissedWrite = isUnprotected && !((try? volume.isKnown(key)) ?? false)
-        return .afterLocalMiss(
-            isConfirmed: isConfirmed, mayHaveMissedWrite: mayHaveMissedWrite,
-            mayForward: mayForward)
-    }
-
-    /// Returns the next step of a read that has failed in the local replica.
-    package func readStep(afterErrorIn volume: Volume, mayForward: Bool) -> ReadStep {
-        var others = members(of: volume).map(ReadDetour.Peers.known)
-        if others == nil, volume.replication.copies > 1 { others = .lookedUp }
-        return .afterLocalError(others: others, mayForward: mayForward)
-    }
-
-    /// Returns the rule without regard to leases, and the state's generation, whose change ends a pending one.
-    func standing(of replica: Replica) -> (rule: ReadRule, generation: UInt64) {
-        let hasLeft = hasLeft
-        let (known, generation) = replica.state.withLock {
-            (ReplicaHost.ruleFromLeader($0, hasLeft: hasLeft), $0.generation)
-        }
-        if let known { return (known, generation) }
-        let awaitsLeader = !hasLeft && environment.now < replica.openedAt + ReplicaHost.readTimeout
-        return (awaitsLeader ? .pending : ReplicaHost.ruleWithoutLeader(replica.volume), generation)
-    }
-
-    /// Returns the read rule that follows from the leader's directives, or `nil` if none does.
-    ///
-    /// A server that `hasLeft` the cluster no longer hears whether its replicas are excluded.
-    private static func ruleFromLeader(_ state: Replica.State, hasLeft: Bool) -> ReadRule? {
-        if state.isUnmanaged || state.status.isWitness || state.status.phase.isServing {
-            guard hasLeft, let members = state.otherMembers else { return .local }
-            return .remembered(members, epoch: state.stampEpoch)
-        }
-        guard let standby = state.standby else { return nil }
-        if standby.isMember, standby.witnesses.isEmpty {
-            return hasLeft ? nil : standby.servesReads ? .local : .unconfirmed
-        }
-        return .witnesses(standby.witnesses, isMember: standby.isMember)
-    }
-
-    /// Returns the read rule for an inactive replica that does not hear from a leader.
-    ///
-    /// The replica may have lost its membership, so reads try its last known peers first.
-    private static func ruleWithoutLeader(_ volume: Volume) -> ReadRule {
-        guard let file = volume.replicaFile, !file.peers.isEmpty else { return .unconfirmed }
-        return .remembered(file.peers, epoch: file.epoch)
     }
 
     // MARK: The table

@@ -119,12 +119,12 @@ struct LocalChunkFetcher: ChunkFetcher {
             case .success((let body, isGzip: false)):
                 then(.success(StoredReader(body, pool: pool, on: loop)))
             case .failure(let error as ChunkError) where error.status == 404:
-                let next = replicas.readStep(
+                let next = replicas.reads.step(
                     afterMissing: chunk.key, in: volume, isConfirmed: isConfirmed,
                     mayForward: mayForward)
                 perform(next, for: chunk, in: volume, loop, then)
             case .failure(let error):
-                let next = replicas.readStep(afterErrorIn: volume, mayForward: mayForward)
+                let next = replicas.reads.step(afterErrorIn: volume, mayForward: mayForward)
                 perform(next, for: chunk, in: volume, localError: error, loop, then)
             }
         }
@@ -197,7 +197,7 @@ struct LocalChunkFetcher: ChunkFetcher {
         {
             guard let volume = store.volume(chunk.volume), volume.base == nil,
                 remote == nil || volume.replication.copies == 1,
-                replicas.readRule(of: volume) == .local
+                replicas.reads.rule(of: volume) == .local
             else { continue }
             do throws(ChunkError) {
                 found.verifiedBytes += try find(chunk, in: volume).body.length
@@ -221,11 +221,11 @@ struct LocalChunkFetcher: ChunkFetcher {
         case .opening, .failed: return true
         case .open(let volume):
             // If the replica may be stale, leave the decision to the read.
-            guard replicas.readRule(of: volume) == .local else { return true }
+            guard replicas.reads.rule(of: volume) == .local else { return true }
             if (try? volume.isLive(chunk.key)) ?? true {
                 return true
             }
-            let next = replicas.readStep(
+            let next = replicas.reads.step(
                 afterMissing: chunk.key, in: volume, isConfirmed: true, mayForward: mayForward)
             return next == .notFound ? false : nil
         }

@@ -97,7 +97,7 @@ struct ReadJob: Sendable {
         // After a stall, the disk's queue refuses the read at once, and `recover` passes it on.
         guard let monitor = volume.monitor, monitor.isHanging, monitor.stall == nil, isConfirmed,
             let forwarder = context.forwarder,
-            case .ask(let detour) = context.replicas.readStep(
+            case .ask(let detour) = context.replicas.reads.step(
                 afterErrorIn: volume, mayForward: mayForward)
         else { return readHere() }
         forwarder.locate(detour.peers, of: volume.id, on: exchange.loop) { peers in
@@ -171,7 +171,7 @@ struct ReadJob: Sendable {
     /// Goes on after the file was not found; `volume` is `nil` for SeaweedFS's shards.
     func notFound(_ volume: Volume?) {
         guard let volume else { return send(.failure(404)) }
-        let step = context.replicas.readStep(
+        let step = context.replicas.reads.step(
             afterMissing: fileID.key, in: volume, isConfirmed: isConfirmed, mayForward: mayForward)
         perform(step, in: volume)
     }
@@ -183,7 +183,7 @@ struct ReadJob: Sendable {
             // The volume has moved away, or its directory has failed, since the read began.
             return RemoteRead.serve(request, exchange, fileID: fileID, context: context)
         }
-        let step = context.replicas.readStep(afterErrorIn: volume, mayForward: mayForward)
+        let step = context.replicas.reads.step(afterErrorIn: volume, mayForward: mayForward)
         perform(step, in: volume, localFailure: failure)
     }
 

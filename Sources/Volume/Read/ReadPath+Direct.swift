@@ -25,7 +25,7 @@ extension ReadPath {
         retries: Int = retryLimit
     ) -> Bool {
         guard isPlain(request), let volume = context.store.volume(fileID.volume),
-            case .files = volume.kind, case .local = context.replicas.readRule(of: volume)
+            case .files = volume.kind, case .local = context.replicas.reads.rule(of: volume)
         else { return false }
         var record = exchange.takeRecordBuffer(capacity: recordBytes)
         var isOnItsWay = false

@@ -59,8 +59,8 @@ extension ReplicaHost {
     ///
     /// `then` is called synchronously if the rule is already known, and later on `loop` otherwise.
     func withReadRule(of volume: Volume, on loop: Loop, _ then: @escaping (ReadRule) -> Void) {
-        let rule = readRule(of: volume)
+        let rule = reads.rule(of: volume)
         guard case .pending = rule else { return then(rule) }
-        awaitReadRule(of: volume, loop.returning(then))
+        reads.awaitRule(of: volume, loop.returning(then))
     }
 }

@@ -24,7 +24,7 @@ package struct ToolGuard {
     /// Throws unless a file that the replica lacks does not exist.
     package func requireCurrent(_ volume: Volume) async throws(RPCError) {
         let rule = await withCheckedContinuation { continuation in
-            service.replicas.awaitReadRule(of: volume) { continuation.resume(returning: $0) }
+            service.replicas.reads.awaitRule(of: volume) { continuation.resume(returning: $0) }
         }
         guard rule != .local || volume.isIncomplete else { return }
         throw ToolGuard.refusal(

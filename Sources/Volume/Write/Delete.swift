@@ -47,7 +47,7 @@ extension WriteHandler {
         guard !mutation.keepsChunks else { return deleteFile() }
         // A stale replica may not know that the file is now a manifest, so take the path that
         // checks with the other members first.
-        guard case .local = replicas.standing(of: volume) else { return deleteWithChunks() }
+        guard case .local = replicas.reads.standing(of: volume) else { return deleteWithChunks() }
         switch try? volume.readCached(id.key, cookie: id.cookie) {
         case .found(let needle)? where needle.isChunkManifest: deleteWithChunks()
         // An unreadable file can still be deleted.

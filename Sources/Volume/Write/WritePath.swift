@@ -142,7 +142,7 @@ package final class WritePath: Sendable {
     /// Waits until the local replica is known to be current; returns an error if it may be stale.
     package func awaitCurrent(_ id: FileID, in volume: Volume) async -> ChangeError? {
         let rule = await withCheckedContinuation { continuation in
-            replicas.awaitReadRule(of: volume) { continuation.resume(returning: $0) }
+            replicas.reads.awaitRule(of: volume) { continuation.resume(returning: $0) }
         }
         guard rule != .local, case .failure(let error) = await submit(Mutation(.check, id))
         else { return nil }

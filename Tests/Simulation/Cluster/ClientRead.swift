@@ -35,7 +35,7 @@ struct ClientRead: Sendable {
 
     func start() {
         guard let volume = server.volumes[id] else { return respond(.miss(503)) }
-        server.host.awaitReadRule(of: volume) { rule in
+        server.host.reads.awaitRule(of: volume) { rule in
             server.after(0, orElse: { respond(.miss(nil)) }) {
                 perform(.first(under: rule, mayForward: mayForward), in: volume)
             }
@@ -94,9 +94,9 @@ struct ClientRead: Sendable {
         }
         switch content {
         case nil, .damaged?:
-            perform(host.readStep(afterErrorIn: volume, mayForward: mayForward), in: volume)
+            perform(host.reads.step(afterErrorIn: volume, mayForward: mayForward), in: volume)
         case .absent?:
-            let next = host.readStep(
+            let next = host.reads.step(
                 afterMissing: NeedleKey(key + 1), in: volume, isConfirmed: isConfirmed,
                 mayForward: mayForward)
             perform(next, in: volume)

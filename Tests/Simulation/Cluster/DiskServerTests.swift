@@ -112,6 +112,6 @@ extension World {
 
     fileprivate func answersAlone(_ id: VolumeID) -> Bool {
         guard let server = machines[0].server, let volume = server.volumes[id] else { return false }
-        return server.host.readRule(of: volume) == .local
+        return server.host.reads.rule(of: volume) == .local
     }
 }

@@ -203,7 +203,7 @@ import Testing
             world.machines[2].start()
             try world.run(for: 3 * second)
             let rule = Box<ReadRule?>(nil)
-            world.machines[2].server?.host.awaitReadRule(of: try world.volume(id, on: 2)) {
+            world.machines[2].server?.host.reads.awaitRule(of: try world.volume(id, on: 2)) {
                 rule.value = $0
             }
             try world.wait(for: "a rule") { rule.value != nil }

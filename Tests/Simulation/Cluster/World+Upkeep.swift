@@ -155,7 +155,7 @@ extension World {
         guard let id = pick(from: oracle.ids), oracle.volumes[id]?.ttl == 0,
             oracle.volumes[id]?.isPublished == true, aim?.idle.contains(id) != true,
             let server = pick(from: servers(with: id)), let volume = server.volumes[id],
-            server.host.standing(of: volume) == .local,
+            server.host.reads.standing(of: volume) == .local,
             let file = pick(from: (try? volume.deletedFiles(from: 0, limit: 100).files) ?? []),
             let (needle, isDeleted) = try? volume.lastVersion(file.id.key, cookie: file.id.cookie),
             isDeleted, case let key = Int(file.id.key) - 1, (0..<History.keyCount).contains(key),

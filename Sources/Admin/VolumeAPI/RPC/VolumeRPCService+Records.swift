@@ -146,7 +146,7 @@ extension VolumeRPCService {
         if case .write(let content) = record.change { mutation.kind = .put(content) }
         // Wait until a newly opened replica knows whether it is a member.
         await withCheckedContinuation { continuation in
-            service.replicas.awaitReadRule(of: volume) { _ in continuation.resume() }
+            service.replicas.reads.awaitRule(of: volume) { _ in continuation.resume() }
         }
         // SeaweedFS tools make this call to repair replicas one at a time (in compatibility mode),
         // or to fill a new replica that is not a member. In both cases, write only to the local

@@ -79,7 +79,7 @@ package struct Catalog: Sendable, Hashable {
     /// While it is not enabled, each leader keeps a catalog of its own in memory.
     package var isEnabled: Bool { authority != 0 }
 
-    /// Whether the format has room for ``replicationChoice``, ``VolumeRow/keepsOneCopy`` and the machines of directories.
+    /// Whether the format has room for ``replicationChoice``, ``VolumeRow/keepsOneCopy`` and directories' machines.
     package var storesChoices: Bool { format >= .numbered }
 
     /// Moves to a newer format; the format never falls.

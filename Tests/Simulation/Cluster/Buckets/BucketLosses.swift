@@ -126,7 +126,8 @@ final class BucketLosses {
             note(.noCurrentMember, for: volume.id)
         }
         guard volume.kind.holdsNames, let exception = exceptions[volume.id],
-            let bucket = volume.kind.bucket, isJudged || server.host.standing(of: volume) == .local
+            let bucket = volume.kind.bucket,
+            isJudged || server.host.reads.standing(of: volume) == .local
         else { return }
         for (key, known) in (changes[volume.id] ?? [:]).sorted(by: { $0.key < $1.key }) {
             let tag = server.peek(key, in: volume).flatMap { try? NameRecord(stored: $0) }?.tag ?? 0
