@@ -5,7 +5,7 @@ import ReplicaControl
 
 /// Why automatic jobs must not drop a volume's deleted files yet.
 package enum RewriteHold: Sendable {
-    case massDelete, lateReplica, standby
+    case massDelete, lateReplica, standby, lateNames
 
     /// The reason, in words that follow the volume's name.
     package var reason: String {
@@ -15,6 +15,8 @@ package enum RewriteHold: Sendable {
                 + "older than -vacuumDelaySeconds, so that they can be undeleted until then"
         case .lateReplica: "a replica that is away has yet to learn of its deletes"
         case .standby: "the standby has yet to learn of its deletes"
+        case .lateNames:
+            "this standby lags, and needs the deleted chunks until the new versions have arrived"
         }
     }
 }
@@ -56,7 +58,9 @@ struct UndoWindow {
         recentShare = max(undoable, unsynced)
         // A tiered volume keeps all its garbage, beside which its last files can be a small share.
         let massShare = set.isTiered && !set.hasFiles ? .leastNonzeroMagnitude : Self.massShare
-        if needed.hasLateReplica {
+        if unsynced > 0, needed.awaitsNames {
+            hold = .lateNames
+        } else if needed.hasLateReplica {
             hold = .lateReplica
         } else if unsynced > 0, needed.isStandbyBehind {
             // A standby that keeps up always lacks the last of steady deletes, so that alone holds nothing.

@@ -445,6 +445,10 @@ struct RequestPlanner<Map: ClusterMap> {
             throw Obstacle(.refused, "volume \(set.id) is read-only")
         }
         try planner.preconditions(of: set).requireCompactable()
+        // An operator may give up the chance to undelete, but not the last version of an object.
+        if let hold = UndoWindow(set, planner).hold, hold == .lateNames {
+            throw Obstacle(.refused, hold.reason)
+        }
         guard !set.isEncoded else {
             return Job(.vacuum, set, [.plan(.vacuum(threshold: threshold))], load: .compaction)
         }

@@ -7,6 +7,7 @@ import ReplicaControl
 import TestSupport
 import Testing
 
+@testable import Cluster
 @testable import Needles
 
 private let one = Array("one".utf8)
@@ -62,6 +63,23 @@ private let part = Array("A's part".utf8)
             m.b.refusesChunksUntil = 0
             try m.awaitSync()
             try m.expect(s3.perform(on: m.b) { try await $0.get(two) } > 0)
+        }
+    }
+
+    @Test func aStandbyThatLagsVacuumsNoOldVersion() {
+        play(catching: [:]) { m, s3 in
+            let chunks = StoredBucket(lasting, on: m.b).object(one)?.extents.flatMap(\.chunks) ?? []
+            m.b.refusesNamesUntil = .max
+            try s3.perform(on: m.a) { try await $0.put(one) }
+            try m.run(for: 25 * second)
+            guard let leader = m.b.world.leader, let id = chunks.first?.volume else {
+                return try m.expect(false)
+            }
+            let vacuum = JobRequest.vacuum(threshold: 0, isAutomatic: false)
+            let job = try? m.perform { try await Executor(leader).perform(vacuum, for: id) }
+            try m.expect(job?.state != .done)
+            try m.run(for: 5 * second)
+            try m.expect(s3.perform(on: m.b) { try await $0.get(one) } == 1)
         }
     }
 
