@@ -96,6 +96,7 @@ private struct ReadFailover {
         message.isHead = isHead
         message.isForClient = true
         message.timeout = Self.timeout
+        if locations.count > 1 { message.silenceTimeout = SilentPeers.timeout }
         let proxy = ProxyRequest(exchange)
         var deadline: LoopTimer?
         if skipsSlowPeers {
