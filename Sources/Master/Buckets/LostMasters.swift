@@ -6,14 +6,16 @@ import Log
 ///
 /// New masters cannot know which servers there were, so they wait for the repair delay. A note
 /// passes the wait on to the next leader, which counts from the start, and so needs no wall clock.
-struct LostMasters {
+package struct LostMasters {
     /// The wait of a cluster that never repairs by itself.
     private static let defaultSeconds = 15 * 60
     private static let interval = Duration.milliseconds(200)
 
-    let core: MasterCore
+    private let core: MasterCore
 
-    var awaitsServers: Bool {
+    package init(core: MasterCore) { self.core = core }
+
+    package var awaitsServers: Bool {
         core.shared.withLock { $0.leader?.hasLostCatalog == true } || isStored
     }
 

@@ -150,8 +150,19 @@ struct HealthIssues {
             machines + advice.volumes + damage + work + unplaced + forecasts
             + RuleSurvey(leader.view).issues(advice) + SpaceIssues(advice: advice).all
         all += ReplicationAdvice(advice: advice, flags: GivenReplications(core)).issues
-        all += survey.summary.buckets.issues(advice) + backups
+        all += survey.summary.buckets.issues(advice) + backups + lostMasters(leader)
         return all.filter { $0.effect != .note } + all.filter { $0.effect == .note }
+    }
+
+    /// This is only a note, because the masters cannot know whether any server is missing.
+    private func lostMasters(_ leader: ClusterView.LeaderHealth) -> [HealthIssue] {
+        guard LostMasters(core: core).awaitsServers, BucketHealth(leader).isInUse else { return [] }
+        return [
+            HealthIssue(
+                .note, "The masters were lost, and unknown buckets give 503",
+                remedy: "Start all volume servers, which may bring further buckets. "
+                    + "The wait ends by itself after the repair delay.")
+        ]
     }
 
     private func noLeader(_ view: MastersView) -> HealthIssue {

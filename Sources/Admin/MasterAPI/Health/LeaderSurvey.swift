@@ -16,9 +16,9 @@ struct LeaderSurvey {
     init?(_ view: ClusterView, _ core: MasterCore) {
         guard let leader = view.leader else { return nil }
         self.leader = leader
-        service = ServiceCheck(leader)
-        let masters = MemberRow.rows(core, view.masters).filter { !$0.isSilent }
-        faults = MachineFaults(leader, liveMasters: masters.map(\.address))
+        let masters = MemberRow.rows(core, view.masters)
+        service = ServiceCheck(leader, masterCount: masters.count)
+        faults = MachineFaults(leader, liveMasters: masters.filter { !$0.isSilent }.map(\.address))
         var advice = Advice(leader, master: core.advertised, backups: BackupHealth(core).all)
         advice.isWritable = service.isWritable
         self.advice = advice

@@ -25,10 +25,13 @@ struct ServiceCheck {
     let leader: ClusterView.LeaderHealth
     let trial: UploadTrial
     let gets, puts: GatewayOutcomes
+    /// Whether reads by id need proof that their replica is current, as they do from three masters on.
+    private let needsProof: Bool
 
     private var topology: Topology { leader.view.topology }
 
-    init(_ leader: ClusterView.LeaderHealth) {
+    init(_ leader: ClusterView.LeaderHealth, masterCount: Int) {
+        needsProof = masterCount >= 3
         self.leader = leader
         trial = UploadTrial(leader.view, at: .now)
         gets = GatewayOutcomes(leader.view) { $0.gets }
@@ -79,6 +82,10 @@ struct ServiceCheck {
         if obstacles.isEmpty, losses.unreachableVolumes > 0 {
             let count = Advice.count(losses.unreachableVolumes, "volume", "has", "have")
             obstacles = ["\(count) no server that responds"]
+        }
+        if needsProof, losses.unprovenVolumes > 0 {
+            let count = Advice.count(losses.unprovenVolumes, "volume", "waits", "wait")
+            obstacles.append("\(count) for a missing replica, which may have later changes")
         }
         var doubts: [String] = []
         if losses.doubtfulVolumes > 0 {

@@ -31,6 +31,8 @@ struct VolumeLosses {
     private(set) var unreachableVolumes = 0
     /// The number of volumes whose members are all on failing disks, or all wait for a missing one.
     private(set) var doubtfulVolumes = 0
+    /// The number of volumes with files by id whose members have restarted, and wait for a missing one.
+    private(set) var unprovenVolumes = 0
 
     mutating func add(_ volume: VolumeHealth, in topology: Topology) {
         let set = volume.set
@@ -48,6 +50,12 @@ struct VolumeLosses {
             unreachableVolumes += 1
         } else if sound == 0 || (set.kind.holdsNames && !set.hasSource) {
             doubtfulVolumes += 1
+        }
+        // Disk servers can tell that a missing disk is lost, and then serve all the same.
+        if set.kind == .files, set.row.mode == .epochs, !isUnreachable, !set.hasSource,
+            !set.members.contains(where: \.server.isDiskServer)
+        {
+            unprovenVolumes += 1
         }
         let bytes = isUnreadable ? 0 : set.members.map(\.info.liveBytes).max() ?? 0
         let isAtRisk = isLacking || volume.has(.shardsMissing)
