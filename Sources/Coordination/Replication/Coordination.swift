@@ -76,7 +76,7 @@ final class Coordination: Sendable {
     /// is granted, a probe has succeeded, the replica has changed, or the pause before a retry ends.
     func attempt() {
         guard !change.isAbandoned else { return giveUp("has kept the change waiting too long") }
-        if change.generation == nil, host.site.holdsChanges {
+        if change.generation == nil, host.site.holdsRequests {
             return host.environment.after(SiteGate.holdInterval) { [self] in attempt() }
         }
         switch nextStep() {

@@ -117,6 +117,11 @@ package final class ReplicaHost: Sendable {
     /// Whether the site's role in a mirror lets this server answer clients' reads.
     package var servesReads: Bool { site.servesReads(at: environment.now) }
 
+    /// Calls `completion`, on any thread, once a primary no longer waits to learn whether it is one.
+    package func afterHold(_ completion: @escaping @Sendable () -> Void) {
+        site.afterHold(environment, completion)
+    }
+
     /// Returns the status of a volume for a heartbeat, or `nil` if the volume was closed.
     package func status(of volume: Volume) -> ReplicaStatus? { replica(volume).map(status(_:)) }
 

@@ -49,6 +49,10 @@ package final class BucketHost: Sendable {
     package func perform(_ request: HostRequest, submit: @escaping Submit) async throws(BucketError)
         -> HostReply
     {
+        // A change of a name waits in its coordination instead, where it can still be abandoned.
+        if request.operation.isRepeatable, replicas.site.holdsRequests {
+            await withCheckedContinuation { waiter in replicas.afterHold { waiter.resume() } }
+        }
         do {
             let (volume, mustWait) = try admit(request)
             if mustWait {
@@ -63,7 +67,7 @@ package final class BucketHost: Sendable {
 
     /// Serves the read of a record that is in memory; with `nil`, the request needs ``perform(_:submit:)``.
     package func answerAtOnce(_ request: HostRequest) -> HostReply? {
-        guard case .read(let key) = request.operation,
+        guard case .read(let key) = request.operation, !replicas.site.holdsRequests,
             let (volume, mustWait) = try? admit(request), !mustWait,
             let read = SettledRead(of: volume, on: replicas),
             let record = try? cachedRecord(key, in: volume), read.isSettled(key)

@@ -5,6 +5,7 @@ import Model
 import Needles
 import ReplicaControl
 import Replication
+import Sockets
 
 /// Routes the requests on a volume server's main port.
 struct VolumeRoutes: RequestHandler {
@@ -158,6 +159,11 @@ extension VolumeService {
             return respondEmpty(exchange, to: request, 307) { $0.add("Location", clean) }
         }
         guard authorize(.read, request, exchange, for: .readingBesideFiles) else { return }
+        guard !reads.replicas.site.holdsRequests else {
+            let resume = exchange.loop.returning { (_: Void) in self.read(request, exchange, target)
+            }
+            return reads.replicas.afterHold { resume(()) }
+        }
         guard reads.replicas.servesReads else {
             return respond(exchange, to: request, 503, error: SiteState.fenceText)
         }

@@ -8,7 +8,7 @@ import Locks
 ///
 /// Servers learn of a new role at different times, so every member asks its own gate.
 package final class SiteGate: Sendable {
-    /// How often a held change looks whether the hold has ended.
+    /// How often a held request looks whether the hold has ended.
     static let holdInterval = Duration.milliseconds(50)
     /// For how long a heartbeat's response counts, which is three of their usual periods.
     private static let responseLifetime = Duration.seconds(15)
@@ -19,7 +19,7 @@ package final class SiteGate: Sendable {
         /// The replicas that were applying changes when the site was fenced, and may not have
         /// finished.
         var draining: [Replica] = []
-        /// Until when a primary holds clients' changes, because the other site may have taken over.
+        /// Until when a primary holds clients' requests, because the other site may have taken over.
         var heldUntil: Duration?
         /// When the leader has last said that a primary is in doubt, unless it has said otherwise since.
         var doubtedAt: Duration?
@@ -46,8 +46,16 @@ package final class SiteGate: Sendable {
 
     var admitsClients: Bool { isOpen.load(ordering: .sequentiallyConsistent) }
 
-    /// Whether a client's change has to wait, for at most ``SiteState/longestHold``.
-    var holdsChanges: Bool { !admitsClients && state.withLock { $0.heldUntil != nil } }
+    /// Whether a client's request has to wait, for at most ``SiteState/longestHold``.
+    package var holdsRequests: Bool { !admitsClients && state.withLock { $0.heldUntil != nil } }
+
+    /// Calls `completion`, on any thread, once the gate no longer ``holdsRequests``.
+    func afterHold(
+        _ environment: any ReplicaEnvironment, _ completion: @escaping @Sendable () -> Void
+    ) {
+        guard holdsRequests else { return completion() }
+        environment.after(Self.holdInterval) { [self] in afterHold(environment, completion) }
+    }
 
     func servesReads(at now: @autoclosure () -> Duration) -> Bool {
         guard isFenced.load(ordering: .acquiring) else { return true }

@@ -103,6 +103,19 @@ private let part = Array("A's part".utf8)
         }
     }
 
+    @Test func aRestartedPrimaryServesNoObjectBeforeItKnowsItsRole() {
+        play(catching: [:]) { m, s3 in
+            m.killProcesses()
+            try m.force(m.b)
+            try s3.perform(on: m.b) { try await $0.delete(one) }
+            m.b.stallUntil = m.world.now + 4 * second
+            m.a.restart()
+            try m.run(for: 2 * second)
+            try m.expect(s3.failure(on: m.a) { try await $0.get(one) } != nil)
+            try m.wait(for: "the fence") { m.a.state.role == .fenced }
+        }
+    }
+
     @Test func aFencedSiteServesNoObject() {
         play(catching: [.fenceServesReads: 14]) { m, s3 in
             try m.takeOver()
