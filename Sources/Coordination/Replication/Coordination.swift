@@ -14,7 +14,8 @@ final class Coordination: Sendable {
     private enum Step {
         case alone, compatibility
         case replicate(epoch: UInt64, peers: [String], first: String?)
-        case wait(generation: UInt64)
+        /// If the wait is in vain, the change fails with `refusal`, unless that is `nil`.
+        case wait(generation: UInt64, refusal: ChangeError? = nil)
         case fail(ChangeError)
     }
 
@@ -97,14 +98,16 @@ final class Coordination: Sendable {
                 attempt()
             }
             if !isQueued { finish(.failure(.local(.overloaded(ref.volume)))) }
-        case .wait(let generation):
+        case .wait(let generation, let refusal):
             // Unlock the key before waiting. Otherwise the other changes of this key would start
             // their own waits only afterwards, and time out one after another.
             unlockKey()
             let waits = host.wait(for: replica, since: generation, until: deadline()) { [self] in
                 attempt()
             }
-            if !waits { giveUp("is waiting for the masters to reconcile its replicas") }
+            guard !waits else { return }
+            if let refusal { return finish(.failure(refusal)) }
+            giveUp("is waiting for the masters to reconcile its replicas")
         case .fail(let error): finish(.failure(error))
         }
     }
@@ -140,6 +143,11 @@ final class Coordination: Sendable {
             if let standby = state.standby {
                 if !standby.isMember {
                     return .fail(.notMember(replica.volume.id, members: standby.witnesses))
+                }
+                // The leader hears only after seconds that a link has returned, so a file waits for
+                // that. A chunk goes to another volume instead.
+                if standby.awaitsLink, replica.volume.kind == .files {
+                    return .wait(generation: state.generation, refusal: .replicas(standby.reason))
                 }
                 if !standby.reason.isEmpty { return .fail(.replicas(standby.reason)) }
             }
@@ -409,4 +417,9 @@ private struct AttemptResult {
         }
         text = lines.sorted().joined(separator: "; ")
     }
+}
+
+extension Standby {
+    /// Whether writes are rejected although another member is current, so that only the link to it is missing.
+    fileprivate var awaitsLink: Bool { isMember && !reason.isEmpty && !witnesses.isEmpty }
 }
