@@ -19,9 +19,13 @@ struct LeasePromises {
     /// Revokes the other replicas' leases, and returns when an epoch with these members may begin.
     ///
     /// The time counts from the election, just before which the previous leader may have confirmed any.
-    mutating func end(of set: ReplicaSet, except members: [DirectoryID]) -> Duration {
+    /// That is not worth a wait for files in compatibility mode, whose reads can be stale anyway.
+    mutating func end(of set: ReplicaSet, except members: [DirectoryID], usesEpochs: Bool)
+        -> Duration
+    {
         let own = terms.revoke(in: set.id, except: members)
-        return set.kind.holdsNames || set.wanted > 1 ? max(own, LeaseRequest.promiseTime) : own
+        let inherits = set.kind.holdsNames || (set.wanted > 1 && usesEpochs)
+        return inherits ? max(own, LeaseRequest.promiseTime) : own
     }
 }
 

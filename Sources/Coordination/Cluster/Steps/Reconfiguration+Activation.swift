@@ -39,7 +39,8 @@ extension Reconfiguration {
         _ members: [ObservedReplica], in epoch: Epoch,
         _ activation: @escaping @Sendable (ObservedReplica) -> Activation
     ) async throws(StepError) {
-        try await awaitLeases(except: members)
+        let isCompatible = members.contains { activation($0).mode == .compatibility }
+        try await awaitLeases(except: members, usesEpochs: !isCompatible)
         let results = await members.inParallel { member throws(StepError) in
             try await job.direct(
                 member, .activate(activation(member)), epoch: epoch, timeout: .seconds(5))
@@ -71,10 +72,13 @@ extension Reconfiguration {
     /// Waits until no replica that the epoch leaves out has a lease from a leader.
     ///
     /// The epoch is committed, so such a replica gets no further one.
-    private func awaitLeases(except members: [ObservedReplica]) async throws(StepError) {
+    private func awaitLeases(except members: [ObservedReplica], usesEpochs: Bool)
+        async throws(StepError)
+    {
         guard job.job.kind != .create else { return }
         let left = try job.environment.withState { scheduler, _, conditions in
-            scheduler.leases.end(of: set, except: members.map(\.directory)) - conditions.now
+            scheduler.leases.end(of: set, except: members.map(\.directory), usesEpochs: usesEpochs)
+                - conditions.now
         }
         if left > .zero { try await job.environment.sleep(left) }
     }

@@ -122,8 +122,12 @@ package struct Leases: Sendable {
     /// Stops confirming the members that an activation leaves out, and waits until their leases have ended.
     func awaitEnd(of replica: Replica, before activation: Activation) async {
         let copies = (activation.replication ?? replica.volume.replication).copies
+        // Reads of files in compatibility mode can be stale anyway, so a restart costs them no wait.
+        let inherits = activation.mode != .compatibility || replica.volume.kind.holdsNames
         let end = replica.state.withLock {
-            $0.promises.end(except: activation.peers, copies: copies)
+            inherits
+                ? $0.promises.end(except: activation.peers, copies: copies)
+                : $0.promises.revoke(except: activation.peers)
         }
         // A timer may count from a cached time, and so fire a little early.
         while case let left = end - environment.now, left > .zero {
