@@ -137,6 +137,7 @@ extension World {
     /// Copies a volume as `VolumeCopy` does for a tool: in full, and as a new member.
     fileprivate func copyAsTool(_ id: VolumeID, from source: Int, to target: Int) throws {
         machines[target].server?.copy(id, from: machines[source], isHeld: true) { _ in }
+        try wait(for: "the copy") { machines[target].server?.volumes[id] != nil }
         try run(for: 2 * second)
         try succeed(.join(key(target)), for: id)
         let copy = try volume(id, on: target)

@@ -353,6 +353,12 @@ extension World {
                 // Shards may have come back meanwhile.
                 before.contents[key] != .damaged || before.places[key] == nil
             else { continue }
+            // A power cut ends a bad sector, whose record is then the one that the index had.
+            if before.contents[key] == .damaged, let offset = before.offsets[key],
+                server.readings[id]?.offsets[key] == offset
+            {
+                continue
+            }
             // A change whose sync failed lies beyond the published end, where any restart finds it.
             let hasFailedHere = oracle.operations.contains {
                 $0.volume == id && $0.key == key && $0.failedOn.contains(server.machine.diskNumber)

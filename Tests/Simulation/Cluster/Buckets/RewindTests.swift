@@ -68,7 +68,8 @@ private let data: VolumeID = 2
     }
 
     @Test func aRewindRefusesATimeThatOnlyAnAbsentMemberKnows() {
-        BucketScript.play(catching: [.rewindAcrossGap]) { run in
+        // With three copies, the member that was away has the chunks of the version that it knows.
+        BucketScript.play(replication: 2, catching: [.rewindAcrossGap]) { run in
             try run.put(name)
             let time = try run.whileAway(0) {
                 try run.put(name)

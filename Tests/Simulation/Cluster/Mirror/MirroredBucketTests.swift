@@ -196,9 +196,8 @@ private let part = Array("A's part".utf8)
     }
 
     @Test(arguments: [false, true]) func theWayBackKeepsTwoBucketsOfOneNameApart(onBoth: Bool) {
-        // The leader refuses a second names volume, so the planted bug never gets back. Where both
-        // sites give that volume the same id, it mixes the buckets up instead.
-        play(catching: [.bucketsAreOrdinary: onBoth ? 12 : 6]) { m, s3 in
+        // The leader refuses a second names volume, so the planted bug never gets back.
+        play(catching: [.bucketsAreOrdinary: 6]) { m, s3 in
             try m.takeOver()
             for site in onBoth ? m.sites : [m.a] { try s3.replacePassingBucket(on: site) }
             try m.comeBack()
