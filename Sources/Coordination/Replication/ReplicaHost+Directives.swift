@@ -188,11 +188,17 @@ extension ReplicaHost {
                 throw state.refusal(directive)
             }
             replica.readsNeedLease.store(isShared, ordering: .sequentiallyConsistent)
+            let leavesOut =
+                activation.peers.count + 1 < volume.replication.copies
+                || !state.peers.allSatisfy(activation.peers.contains)
             state.activate(activation)
+            state.unsettled.noteActivation(
+                awaitsOthers: replica.settlesReads && leavesOut && !state.peers.isEmpty)
             state.currentSince = environment.now - activation.currentFor
         }
         replica.confirmedAt.store(environment.wallClock, ordering: .relaxed)
         for peer in activation.peers { monitor.check(peer) { [self] in isPeer(peer) } }
+        Settlement(host: self, replica: replica).ask(forReader: false)
     }
 
     private func recorder(_ replica: Replica) -> ReplicaRecorder {
@@ -312,7 +318,6 @@ extension Replica.State {
         stampEpoch = authority &+ status.epoch
         standby = nil
         partialKeys = []
-        unsettled.noteActivation()
         peers = activation.mode == .epochs ? activation.peers : []
         promises.begin(with: peers)
     }

@@ -83,7 +83,9 @@ package struct SettledRead: Sendable {
             let copied = state.unsettled.copied,
             !keys.contains(where: { partial.contains($0) || copied.contains($0) })
         else { return .undecided }
-        if keys.contains(where: { state.unsettled.hasReceived($0, through: ticket) }) {
+        if state.unsettled.awaitsStart(through: ticket)
+            || keys.contains(where: { state.unsettled.hasReceived($0, through: ticket) })
+        {
             return state.status.phase == .active ? .received : .undecided
         }
         return keys.contains { state.unsettled.isCoordinating($0, through: ticket) }

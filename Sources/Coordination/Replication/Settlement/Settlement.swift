@@ -47,7 +47,7 @@ struct Settlement: Sendable {
 
     private func schedule(after delay: Duration) {
         let isDue = replica.state.withLock { state in
-            !state.unsettled.received.isEmpty
+            state.unsettled.awaitsBarrier
                 && !exchange(&state.settlement.isScheduled, with: true)
         }
         guard isDue else { return }
@@ -61,7 +61,7 @@ struct Settlement: Sendable {
     func ask(forReader: Bool) {
         let round = replica.state.withLock {
             state -> (UnsettledChanges.Ticket, UInt64, [String])? in
-            guard state.status.phase == .active, !state.unsettled.received.isEmpty else {
+            guard state.status.phase == .active, state.unsettled.awaitsBarrier else {
                 return nil
             }
             if forReader { state.settlement.hasReader = true }

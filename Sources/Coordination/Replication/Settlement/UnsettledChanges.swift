@@ -20,6 +20,14 @@ struct UnsettledChanges {
     /// The keys that a reconciliation has changed; `nil` if there are too many.
     private(set) var copied: Set<NeedleKey>? = []
 
+    /// The ticket of the epoch's start, until the other members are known to have begun it too.
+    ///
+    /// A replica that the epoch leaves out can hold a lease until then, and show older versions of any key.
+    private var start: Ticket?
+
+    /// Whether a barrier would settle anything.
+    var awaitsBarrier: Bool { start != nil || !received.isEmpty }
+
     /// The keys of the coordinated and the received changes.
     var runningKeys: Set<NeedleKey> { Set(coordinated.keys).union(received.keys) }
 
@@ -42,17 +50,22 @@ struct UnsettledChanges {
 
     /// Forgets the received changes up to `ticket`, which their coordinators have completed.
     mutating func settleReceived(through ticket: Ticket) {
+        if awaitsStart(through: ticket) { start = nil }
         received = received.compactMapValues {
             $0.upperBound > ticket ? max($0.lowerBound, ticket + 1)...$0.upperBound : nil
         }
     }
 
     /// Notes that an epoch begins, whose members all have this replica's content.
-    mutating func noteActivation() {
+    mutating func noteActivation(awaitsOthers: Bool) {
         activations += 1
+        lastTicket += 1
+        start = awaitsOthers ? lastTicket : nil
         received = [:]
         copied = []
     }
+
+    func awaitsStart(through ticket: Ticket) -> Bool { start.map { $0 <= ticket } ?? false }
 
     func isCoordinating(through ticket: Ticket) -> Bool {
         coordinated.values.contains { $0 <= ticket }

@@ -92,6 +92,22 @@ private let masters = Array(Network.firstMaster..<Network.nodes)
         }
     }
 
+    /// The third member still confirms the first, and so begins the next epoch later than the second.
+    @Test func aMemberShowsAChangeOnlyOnceTheOthersHaveBegunItsEpoch() {
+        BucketScript.play(replication: 2, catching: [.noBarrier]) { run in
+            try run.deleteBesideReader {
+                run.separateFirst(from: [1] + masters)
+                let first = run.world.machines[0].address.http
+                let read: BucketScript.Work = { client in
+                    client.request.avoided = first
+                    try await client.get(name)
+                }
+                run.repeatRead(
+                    read, at: run.client().request.gateway, until: run.world.now + 12 * second)
+            }
+        }
+    }
+
     @Test func aDeposedLeaderConfirmsNoLease() {
         BucketScript.play(catching: [.deposedLeader]) { run in
             try run.deleteBesideReader {
@@ -250,7 +266,7 @@ extension BucketScript {
         try world.run(for: 5 * second)
     }
 
-    private func repeatRead(
+    fileprivate func repeatRead(
         _ read: @escaping BucketScript.Work, at reader: SimulatedGateway, until end: Ticks
     ) {
         guard world.now < end else { return }
