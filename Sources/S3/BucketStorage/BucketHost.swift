@@ -240,7 +240,7 @@ package final class BucketHost: Sendable {
     private func settle(_ keys: [NeedleKey], of read: SettledRead, in volume: Volume) async throws {
         guard await !read.settle(keys) else { return }
         throw BucketError(
-            .unavailable,
+            read.awaitsMember ? .notCurrent : .unavailable,
             "a change of a name has not reached all replicas of volume \(volume.id): try again")
     }
 

@@ -39,6 +39,12 @@ package struct SettledRead: Sendable {
         }
     }
 
+    /// Whether the leader has said that no epoch begins until another member returns.
+    package var awaitsMember: Bool {
+        replica.state.withLock { $0.standby }.map { !$0.reason.isEmpty && $0.witnesses.isEmpty }
+            ?? false
+    }
+
     /// Returns whether the version of a key that the read has seen is settled already.
     package func isSettled(_ key: NeedleKey) -> Bool {
         replica.state.withLock { verdict(on: CollectionOfOne(key), through: .max, $0) } == .settled

@@ -96,6 +96,8 @@ private let masters = Array(Network.firstMaster..<Network.nodes)
     @Test func aMemberShowsAChangeOnlyOnceTheOthersHaveBegunItsEpoch() {
         BucketScript.play(replication: 2, catching: [.noBarrier]) { run in
             try run.deleteBesideReader {
+                // A recent change spares the delete the probe that would find the broken link.
+                try run.perform(avoiding: 0) { try await $0.put(Array("other".utf8)) }
                 run.separateFirst(from: [1] + masters)
                 let first = run.world.machines[0].address.http
                 let read: BucketScript.Work = { client in

@@ -83,8 +83,8 @@ private let name = Array("object".utf8)
             try run.perform { try await $0.put(name) }
             run.world.machines[1].crash()
             try run.expect(run.start { try await $0.delete(name) }, toEndAs: .unknown)
-            try run.expect(run.start { try await $0.get(name) }, toEndAs: .unavailable)
-            try run.expect(run.start { try await $0.list() }, toEndAs: .unavailable)
+            try run.expect(run.start { try await $0.get(name) }, toEndAs: .notCurrent)
+            try run.expect(run.start { try await $0.list() }, toEndAs: .notCurrent)
             try run.perform { client in
                 try await client.get(other)
                 var query = ListQuery()
