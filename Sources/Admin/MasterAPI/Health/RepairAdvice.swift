@@ -102,17 +102,24 @@ struct RepairAdvice {
             return
                 "An unlisted replica of volume \(ids) is in the way of the repair: keep or discard it first."
         }
-        let unwritable = volume.set.leftovers.filter(\.isUnwritable).map(\.server.url)
+        let absence = volume.state?.degradedSince.map { view.conditions.now - $0 } ?? .zero
+        let canWait = advice.isWritable && ShortOutage.covers(absence, view)
+        var unwritable = volume.set.leftovers.filter(\.isUnwritable).map(\.server.url)
+        // A volume that was created during the fault has no replica on that disk.
+        if unwritable.isEmpty, canWait {
+            unwritable = view.topology.sortedServers.filter { server in
+                server.condition.problems.contains { $0.kind == .unwritable }
+            }.map(\.url)
+        }
         guard unwritable.isEmpty else {
             return
                 "\(lack) Make the disk of \(unwritable.listed(5)) writable again, or add a server."
         }
         // A reboot or a broken link must not cost a volume its replication, unless clients cannot wait.
-        let absence = volume.state?.degradedSince.map { view.conditions.now - $0 } ?? .zero
         let isAway =
             volume.set.awaited.contains { $0.server == nil }
             || view.topology.connectedServers.contains(where: \.isOutOfContact)
-        if advice.isWritable, isAway, ShortOutage.covers(absence, view) {
+        if canWait, isAway {
             return "If a server is lost for good, see \"Replace a machine\" in the manual."
         }
         return "\(lack) \(isAway ? "If the missing one is lost for good, add" : "Add") one. "
