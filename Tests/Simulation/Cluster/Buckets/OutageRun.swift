@@ -160,9 +160,13 @@ final class OutageRun: @unchecked Sendable {
             world.network.separate(inside, from: outside, until: end)
         }
         guard wasLeader else { return }
+        // After a handover, the usual rotation could elect the master that is out.
+        let next = world.leader.map {
+            Network.firstMaster + ($0.node - Network.firstMaster + 1) % 3
+        }
         world.elect(
             after: world.pick(300...1500) * millisecond,
-            lingering: outage == .cut ? Self.outageTime : 0)
+            lingering: outage == .cut ? Self.outageTime : 0, on: next)
         // The servers poll the other masters, and so leave a leader that does not close their streams.
         for other in world.machines where other !== machine { other.server?.connection = nil }
     }

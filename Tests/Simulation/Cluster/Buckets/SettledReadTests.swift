@@ -92,6 +92,7 @@ private let name = Array("object".utf8)
                 _ = try await client.bucket.list(query)
             }
             run.world.machines[1].start()
+            try run.world.waitForOrder(1)
             try run.perform { try await $0.get(name) }
         }
     }
