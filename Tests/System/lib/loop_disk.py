@@ -42,7 +42,8 @@ class Disk:
         os.unlink(image)
         self.device = subprocess.check_output(["findmnt", "-no", "SOURCE", self.path], text=True).strip()
         if has_directory:
-            self.directory.mkdir()
+            # A disk server may create the directory first.
+            self.directory.mkdir(exist_ok=True)
 
     def unmount(self) -> None:
         subprocess.run(["umount", "--lazy", self.path], capture_output=True, check=False)
