@@ -20,7 +20,7 @@ final class ServerEnvironment: ReplicaEnvironment {
     private let peers: PeerClient
     private let address: OwnAddress
     private let leader: (any LeaseGrantor)?
-    private let start = ContinuousClock.now
+    private let clock = Stopwatch()
     private let observer = Callback<Void, Void>()
 
     init(
@@ -135,7 +135,7 @@ final class ServerEnvironment: ReplicaEnvironment {
         try await channels.read(read, from: address)
     }
 
-    var now: Duration { ContinuousClock.now - start }
+    var now: Duration { clock.elapsed }
 
     var wallClock: UInt64 { WallClock.nanoseconds }
 

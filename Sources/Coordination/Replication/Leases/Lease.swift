@@ -11,6 +11,8 @@ final class Lease: Sendable {
 
     /// How long a read by id tries to get a lease, which outlasts an election.
     static let patience = Duration.seconds(8)
+    /// The time left at which a renewal is due; dividing a duration costs too much for each read.
+    private static let renewalTime = LeaseRequest.leaseTime / 2
 
     private struct Waiter {
         let arrival: Duration
@@ -29,7 +31,7 @@ final class Lease: Sendable {
 
     /// Returns whether the lease covers a request that arrives at `now`, and has no renewal due.
     func isFresh(at now: Duration) -> Bool {
-        state.withLock { now < $0.end - LeaseRequest.leaseTime / 2 }
+        state.withLock { now < $0.end - Self.renewalTime }
     }
 
     /// Takes a confirmation that is valid until `end`, and returns the end of the lease.
