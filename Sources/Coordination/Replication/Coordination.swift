@@ -418,8 +418,3 @@ private struct AttemptResult {
         text = lines.sorted().joined(separator: "; ")
     }
 }
-
-extension Standby {
-    /// Whether writes are rejected although another member is current, so that only the link to it is missing.
-    fileprivate var awaitsLink: Bool { isMember && !reason.isEmpty && !witnesses.isEmpty }
-}

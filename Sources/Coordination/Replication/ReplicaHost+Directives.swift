@@ -188,9 +188,8 @@ extension ReplicaHost {
                 throw state.refusal(directive)
             }
             replica.readsNeedLease.store(isShared, ordering: .sequentiallyConsistent)
-            let leavesOut =
-                activation.peers.count + 1 < volume.replication.copies
-                || !state.peers.allSatisfy(activation.peers.contains)
+            let leavesOut = Promises.mayLeaveOut(
+                state.peers, with: activation.peers, copies: volume.replication.copies)
             state.activate(activation)
             state.unsettled.noteActivation(
                 awaitsOthers: replica.settlesReads && leavesOut && !state.peers.isEmpty)

@@ -100,7 +100,7 @@ package final class ReplicaHost: Sendable {
     }
 
     /// Whether the masters outlive any one machine.
-    var hasThreeMasters: Bool { masterCount.load(ordering: .relaxed) >= 3 }
+    var hasThreeMasters: Bool { masterCount.load(ordering: .relaxed) >= LeaseRequest.leastMasters }
 
     var hasLeft: Bool { hasLeftCluster.load(ordering: .sequentiallyConsistent) }
 

@@ -160,7 +160,8 @@ extension VolumeService {
         }
         guard authorize(.read, request, exchange, for: .readingBesideFiles) else { return }
         guard !reads.replicas.site.holdsRequests else {
-            let resume = exchange.loop.returning { (_: Void) in self.read(request, exchange, target)
+            let resume = exchange.loop.returning { (_: Void) in
+                self.read(request, exchange, target)
             }
             return reads.replicas.afterHold { resume(()) }
         }

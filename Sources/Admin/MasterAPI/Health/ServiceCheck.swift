@@ -31,7 +31,7 @@ struct ServiceCheck {
     private var topology: Topology { leader.view.topology }
 
     init(_ leader: ClusterView.LeaderHealth, masterCount: Int) {
-        needsProof = masterCount >= 3
+        needsProof = masterCount >= LeaseRequest.leastMasters
         self.leader = leader
         trial = UploadTrial(leader.view, at: .now)
         gets = GatewayOutcomes(leader.view) { $0.gets }

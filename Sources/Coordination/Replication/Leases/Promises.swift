@@ -42,10 +42,17 @@ struct Promises {
     /// `copies` is the number of replicas that the volume should have.
     mutating func end(except peers: [String], copies: Int) -> Duration {
         let known = revoke(except: peers)
-        // The stored members may be outdated, so any epoch that lacks a replica waits.
-        guard let inherited, peers.count + 1 < copies || !inherited.peers.allSatisfy(peers.contains)
-        else { return known }
+        guard let inherited, Self.mayLeaveOut(inherited.peers, with: peers, copies: copies) else {
+            return known
+        }
         return max(known, inherited.end)
+    }
+
+    /// Returns whether an epoch with `peers` may leave out a replica that holds a lease.
+    ///
+    /// The `earlier` members may be outdated, so any epoch that lacks a replica counts.
+    static func mayLeaveOut(_ earlier: [String], with peers: [String], copies: Int) -> Bool {
+        peers.count + 1 < copies || !earlier.allSatisfy(peers.contains)
     }
 
     /// Stops confirming all members but `peers`, also by way of other volumes.

@@ -40,10 +40,7 @@ package struct SettledRead: Sendable {
     }
 
     /// Whether the leader has said that no epoch begins until another member returns.
-    package var awaitsMember: Bool {
-        replica.state.withLock { $0.standby }.map { !$0.reason.isEmpty && $0.witnesses.isEmpty }
-            ?? false
-    }
+    package var awaitsMember: Bool { replica.state.withLock { $0.standby?.awaitsMember == true } }
 
     /// Returns whether the version of a key that the read has seen is settled already.
     package func isSettled(_ key: NeedleKey) -> Bool {

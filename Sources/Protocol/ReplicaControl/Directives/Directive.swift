@@ -130,6 +130,12 @@ package struct Standby: Sendable, Hashable {
         self.reason = reason
     }
 
+    /// Whether writes are rejected although another member is current, so that only the link to it is missing.
+    package var awaitsLink: Bool { isMember && !reason.isEmpty && !witnesses.isEmpty }
+
+    /// Whether writes are rejected until another member returns.
+    package var awaitsMember: Bool { !reason.isEmpty && witnesses.isEmpty }
+
     /// A nonzero checksum of the fields, which the replica reports to confirm that it has them.
     package var id: UInt64 {
         let role = servesReads ? "last member" : isMember ? "member" : ""

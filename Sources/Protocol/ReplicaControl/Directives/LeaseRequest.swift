@@ -11,6 +11,9 @@ package struct LeaseRequest: Sendable, Hashable {
     /// How long a replica waits for an answer, which outlasts two commits on slow disks.
     package static let timeout = Duration.seconds(3)
 
+    /// The number of masters from which they outlive any one machine, so that reads by id need a lease.
+    package static let leastMasters = 3
+
     package let volume: VolumeID
     package let directory: DirectoryID
     /// The id of the catalog that has activated the replica.
