@@ -51,6 +51,8 @@ import ReplicaControl
         let (cluster, one, two) = try pair()
         await settled { one.remainingKeys > 0 }
         try await one.awaitCatalog()
+        // The first leader raises the format in the background, which is a commit too.
+        await settled { cluster.state.format == .newest }
         let before = (ceiling: cluster.state.keyCeiling, commits: cluster.commitCount)
         cluster.elect(2)
         let first = two.shared.withLock { shared in
