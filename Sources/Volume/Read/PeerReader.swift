@@ -96,7 +96,6 @@ private struct ReadFailover {
         message.isHead = isHead
         message.isForClient = true
         message.timeout = Self.timeout
-        if locations.count > 1 { message.silenceTimeout = SilentPeers.timeout }
         let proxy = ProxyRequest(exchange)
         var deadline: LoopTimer?
         if skipsSlowPeers {
@@ -105,6 +104,8 @@ private struct ReadFailover {
                 reader.silentPeers.note(location)
                 send(to: locations.dropFirst(), after: misses)
             }
+        } else if locations.count > 1 {
+            message.silenceTimeout = SilentPeers.timeout
         }
         proxy.send(message, over: reader.client) { [deadline] head in
             deadline?.cancel()
