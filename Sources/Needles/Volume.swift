@@ -55,6 +55,8 @@ struct VolumeEnvironment: Sendable {
     /// See ``StoreConfiguration/mapsDataFiles``.
     var mapsDataFiles = false
     var rebaseRules = RebaseRules()
+    /// Records how far the directory's data files are synced; `nil` outside a store.
+    var syncedRanges: SyncedRanges?
     /// Notifies the store of a change that must be reported to the master.
     var onChange: @Sendable () -> Void
     /// Returns the time in Unix nanoseconds; simulations substitute their own clock.
@@ -126,14 +128,20 @@ public final class Volume: Sendable {
         var counts: Counts { didSet { signal?.raise() } }
         /// The log is no part of ``counts``, which every batch of writes copies.
         var deleteLog: DeleteLog
-        /// Whether ``deleteLog`` has changed without a new record since the last checkpoint.
-        var hasRedatedDeletes = false
+        /// Whether ``counts`` or ``deleteLog`` has changed without a new record since the last checkpoint.
+        var hasUnsavedChange = false
+        /// The offset from which every record is whole once it is synced.
+        ///
+        /// An earlier crash may have left torn records before it, which are no damage.
+        var wholeFrom: UInt64 = 0
         /// The mark that applies to the next record, or `nil` before the first change since opening.
         var historyMark: HistoryMark?
         var replication: ReplicaPlacement { didSet { signal?.raise() } }
         var restrictions = WriteRestrictions() { didSet { signal?.raise() } }
         /// The latest append that the disk has failed.
         var failedAppend: FailedAppend?
+        /// What else a failed sync has left to do before the volume takes changes again.
+        var owedSyncs = OwedSyncs()
         /// Whether a sync of published records has failed, so that they may exist only in memory.
         ///
         /// No later sync can change that, so the index must not cover them.
@@ -167,7 +175,7 @@ public final class Volume: Sendable {
 
         /// Whether the index on disk is out of date.
         var needsCheckpoint: Bool {
-            end > watermark || damageToSave != savedDamage || hasRedatedDeletes
+            end > watermark || damageToSave != savedDamage || hasUnsavedChange
                 || !unsavedBlockRows.isEmpty
         }
 
@@ -232,6 +240,9 @@ public final class Volume: Sendable {
         kind = CollectionKind(collection)
         openedAt = kind.keepsHistory ? environment.now() : 0
         self.paths = paths
+        var environment = environment
+        // A name must never outlast its chunks, which lie in other volumes.
+        if kind.bucket != nil { environment.sync = .always }
         self.environment = environment
         self.diskID = diskID
         self.diskType = diskType
@@ -240,6 +251,11 @@ public final class Volume: Sendable {
 
     /// Whether the volume's disk has less than the minimum of free space.
     package var isLowOnSpace: Bool { environment.space.reason != nil }
+
+    /// Whether the volume refuses changes only until its disk, which has room, works again.
+    package var awaitsDisk: Bool {
+        state.withLock { $0.failedAppend?.isPending == true } && !isLowOnSpace
+    }
 
     /// A snapshot of the volume's settings and counters.
     public var info: VolumeInfo {

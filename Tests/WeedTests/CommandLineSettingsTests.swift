@@ -26,13 +26,13 @@ struct CommandLineSettingsTests {
         #expect(process.bind == "10.0.0.1")
     }
 
-    @Test("a vacuum interval turns the delay off, unless that is set too")
+    @Test("the delay of the vacuum does not depend on its interval")
     func vacuumDelay() throws {
         func delay(_ flags: String...) throws -> Int {
             let words = ["master", "-mdir=/m", "-ip=10.0.0.1"] + flags
             return try Line.read(MasterCommand.self, words).settings().1.vacuumDelaySeconds
         }
-        #expect(try delay("-vacuumIntervalSeconds=840") == 0)
+        #expect(try delay("-vacuumIntervalSeconds=840") == 86_400)
         #expect(try delay("-vacuumIntervalSeconds=60", "-vacuumDelaySeconds=7") == 7)
         #expect(throws: (any Error).self) { try delay("-vacuumDelaySeconds=2592001") }
     }

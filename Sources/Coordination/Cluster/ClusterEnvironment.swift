@@ -76,7 +76,8 @@ package enum ServerOperation: Sendable, Hashable {
     case configure(VolumeID, ReplicaPlacement)
     case countUniqueFiles(LegacyComparison)
     case measureGarbage(VolumeID)
-    case compact(VolumeID)
+    /// Keeps the files that were deleted after the Unix second `undoCutoff`, if there is one.
+    case compact(VolumeID, undoCutoff: UInt64? = nil)
     case commitCompaction(VolumeID)
     case discardCompaction(VolumeID)
     /// An operation that only weed has; progress is in bytes of the base.

@@ -227,7 +227,7 @@ package struct Executor: Sendable {
         }
     }
 
-    /// Ends early once uploads find no room, which a vacuum may make.
+    /// Ends early once uploads or a disk lack room, which a vacuum may make.
     private func sleepWhileThereIsRoom(_ pause: Duration) async throws(StepError) {
         let end = try environment.withState { _, _, conditions in conditions.now + pause }
         var left = pause
@@ -235,7 +235,8 @@ package struct Executor: Sendable {
             try await environment.sleep(min(left, SchedulerSettings.intervalWithoutRoom))
             // A sleep can last much longer than asked, so only the clock tells what is left.
             left = try environment.withState { _, map, conditions in
-                map.lacksRoomForUploads && !conditions.isWarmingUp ? .zero : end - conditions.now
+                let lacksRoom = map.lacksRoomForUploads || DiskFill.isAnyShort(in: map)
+                return lacksRoom && !conditions.isWarmingUp ? .zero : end - conditions.now
             }
         }
     }

@@ -43,6 +43,7 @@ final class ReplicaRebase: Sendable {
 
     private func prepare() async throws(StepError) -> PreparedRebase {
         var request = RebaseRequest(to: rebase.target)
+        request.undoCutoff = rebase.undoCutoff
         request.acceptsLoss = rebase.acceptsLoss
         if let refusal = request.refusal(for: replica.volume) { throw StepError(.refused, refusal) }
         request.isCancelled = { [self] in

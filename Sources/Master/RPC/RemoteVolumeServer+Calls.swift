@@ -27,7 +27,8 @@ extension RemoteVolumeServer: VolumeServerPeer {
         case .countUniqueFiles(let comparison):
             result.files = try await countUniqueFiles(comparison)
         case .measureGarbage(let id): result.garbage = try await vacuumCheck(id)
-        case .compact(let id): try await vacuumCompact(id, progress: progress)
+        case .compact(let id, let cutoff):
+            try await vacuumCompact(id, undoCutoff: cutoff, progress: progress)
         case .commitCompaction(let id): result.size = try await vacuumCommit(id).size
         case .discardCompaction(let id): try await vacuumCleanup(id)
         case .shards: preconditionFailure("shard operations are sent with perform")

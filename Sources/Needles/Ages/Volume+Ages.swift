@@ -14,23 +14,30 @@ extension Volume {
         state.withLock { ($0.counts.ages.firstWrite, $0.counts.ages.formerSize) }
     }
 
-    /// Returns the deletes that a server reports, each with the latest time that it may have had.
+    /// Returns the deletes that a server reports.
+    package func recentDeletes(by trust: ClockTrust) -> DeleteLog {
+        datedDeletes(by: trust).within(DeleteLog.reportedSeconds, of: trust.time.seconds)
+    }
+
+    /// Returns the deletes, each with the latest time that it may have had.
     ///
     /// A delete that is dated in the future counts from now on, or a clock that was once ahead
     /// would hold back vacuums until that date.
-    package func recentDeletes(by trust: ClockTrust) -> DeleteLog {
+    func datedDeletes(by trust: ClockTrust?) -> DeleteLog {
         let latest = wallSeconds + UInt64(ClockTrust.tolerance)
         let log = state.withLock { state in
             if state.deleteLog.groups.contains(where: { $0.second > latest }) {
                 state.deleteLog = state.deleteLog.redated { min($0, latest) }
-                state.hasRedatedDeletes = true
+                state.hasUnsavedChange = true
             }
             return state.deleteLog
         }
-        let time = trust.time
-        // A jump that is not trusted yet may turn out to be a correction too.
-        return log.redated { time.latest($0) + UInt64(trust.jump) }
-            .within(DeleteLog.reportedSeconds, of: time.seconds)
+        return trust.map { log.redated($0.latestDate) } ?? log
+    }
+
+    /// The volume's TTL, or none if only its superblock tells of one, where a bit may have flipped.
+    package var confirmedTTL: TimeToLive {
+        state.withLock { $0.counts.isTTLConfirmed ? $0.generation.data.superBlock.ttl : .none }
     }
 
     /// The number of overwritten and deleted records, which does not change with time.
@@ -66,5 +73,13 @@ extension Volume {
             max(records, min(records + expired.files, state.counts.files)),
             max(bytes, min(bytes + expired.bytes, size))
         )
+    }
+}
+
+extension ClockTrust {
+    /// Returns the latest time that a delete which the clock has dated `second` may have had.
+    func latestDate(of second: UInt64) -> UInt64 {
+        // A jump that is not trusted yet may turn out to be a correction too.
+        time.latest(second) + UInt64(jump)
     }
 }

@@ -27,6 +27,23 @@ final class CompactionProgress: @unchecked Sendable {
         self.copied = copied
     }
 
+    /// Ends the history of a names volume, or checks that replaying it has changed no name.
+    func finishHistory(of volume: Volume) throws(NeedleError) {
+        guard volume.kind.keepsHistory else { return }
+        guard copier.keepsMarks else {
+            let latest = max(volume.lastAppend, copier.builder.counts.lastAppend)
+            return try copier.append(.complete, at: HistoryMark.time(after: latest))
+        }
+        try copier.catchUpSummaries()
+        guard let before = volume.state.withLock({ $0.tally?.complete }),
+            before == copier.builder.digest
+        else {
+            throw .invalid(
+                "volume \(volume.id): its history disagrees with its index, so it is unchanged; "
+                    + "a vacuum that you request drops the history")
+        }
+    }
+
     /// Checks that a rebase changes no file, and appends its last record; writes are paused.
     func finishRebase(of volume: Volume) throws(NeedleError) {
         guard let rebase else { return }
@@ -90,6 +107,10 @@ struct CompactionCopier {
     var matchesIndex: @Sendable (StoredNeedle, IndexEntry) -> Bool = { _, _ in true }
     /// Returns a key above all of the source, so that a terminator cannot precede a file's record.
     var unusedKey: @Sendable () -> NeedleKey? = { nil }
+    /// Returns the source's entry of a key; it is `nil` if deleted files are dropped.
+    var sourceEntry: (@Sendable (NeedleKey) throws(NeedleError) -> IndexEntry?)?
+    /// Whether the target continues the source's history, and so needs its marks.
+    var keepsMarks = false
 
     init(
         source: DataFile, target: DataFile, index: NeedleIndex, kind: CollectionKind, pacer: Pacer,
@@ -146,7 +167,7 @@ struct CompactionCopier {
             damagedNeedles += 1
             isDamaged = true
         }
-        pacer.pay(Int(length), unless: isOver)
+        pay(length)
         endsDamaged = isDamaged
         if isDamaged {
             var entry = entry
@@ -168,6 +189,40 @@ struct CompactionCopier {
             try appendTerminator(at: now * 1_000_000_000, from: unused)
         }
     }
+
+    /// Copies the file that a tombstone has deleted, if that is kept and the target lacks it.
+    ///
+    /// Returns whether it has; the caller must then copy the tombstone.
+    @discardableResult
+    mutating func copyLastVersion(before tombstone: ScannedRecord) throws(NeedleError) -> Bool {
+        let key = tombstone.header.id
+        guard let sourceEntry else { return false }
+        let copied = try builder.entry(key)
+        guard copied?.isDeleted != false, let deleted = try sourceEntry(key), deleted.isDeleted,
+            deleted.offset < tombstone.offset
+        else { return false }
+        if let copied, copied.size == deleted.size,
+            target.isInBase(copied) || !copied.check.contradicts(deleted.check)
+        {
+            return false
+        }
+        let entry = IndexEntry(offset: deleted.offset, size: deleted.size, check: deleted.check)
+        let needle: StoredNeedle
+        do throws(NeedleError) {
+            needle = try source.read(key, entry)
+        } catch {
+            // Nobody could undelete a damaged file, but a base may answer again.
+            if error.isBaseUnreachable, source.thin?.base.isInOutage != false { throw error }
+            return false
+        }
+        guard !needle.isDisposable(at: trustedTime) else { return false }
+        pay(source.length(size: entry.size))
+        try append(key, entry, time: needle.appendedAtNanoseconds, lifetime: Lifetime(needle))
+        return true
+    }
+
+    /// Waits as long as the rate limit demands for some bytes.
+    mutating func pay(_ bytes: UInt64) { pacer.pay(Int(bytes), unless: isOver) }
 
     /// Leaves out an expired file, without uncovering another version in the target's base.
     mutating func drop(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) {
@@ -240,12 +295,11 @@ struct CompactionCopier {
         try appendTerminator(at: time, from: builder.counts.maxKey)
     }
 
-    /// Ends the compaction of a volume that keeps history, which begins anew after its last change.
-    mutating func markComplete(after lastAppend: UInt64) throws(NeedleError) {
+    /// Appends a mark that is dated `time` in Unix nanoseconds.
+    mutating func append(_ mark: HistoryMark, at time: UInt64) throws(NeedleError) {
         try flush()
         let record = try target.appendDelete(
-            of: HistoryMark.key, cookie: HistoryMark.complete.rawValue, at: end,
-            time: HistoryMark.time(after: max(lastAppend, builder.counts.lastAppend)))
+            of: HistoryMark.key, cookie: mark.rawValue, at: end, time: time)
         try builder.apply(record)
         end = record.end
         flushedEnd = end
@@ -306,16 +360,23 @@ struct CompactionCopier {
     ///
     /// This is not rate-limited, because any backlog must finally be copied while writes are
     /// paused.
-    mutating func copyAppended(_ record: ScannedRecord) throws(NeedleError) {
+    mutating func copyAppended(_ record: ScannedRecord, loaded: ByteBuffer? = nil)
+        throws(NeedleError)
+    {
         expired?.remove(record.header.id)
+        // A file that was deleted before its turn came has not been copied.
+        if record.isDelete { try copyLastVersion(before: record) }
         let old = try builder.entry(record.header.id)
         // Skip the delete of a needle that was not copied.
-        if record.isDelete, old == nil { return }
+        if record.isDelete, old == nil, !keepsMarks || record.header.id != HistoryMark.key {
+            return
+        }
         // The builder reads the lifetime of the replaced file from the target.
         if let old, old.offset >= flushedEnd, !builder.counts.ages.expiring.isEmpty { try flush() }
+        let entry = IndexEntry(offset: record.offset, size: record.header.size, check: record.check)
         try append(
-            record.header.id, IndexEntry(offset: record.offset, size: record.header.size),
-            time: record.appendedAt, lifetime: record.lifetime, isDelete: record.isDelete)
+            record.header.id, entry, bytes: loaded, time: record.appendedAt,
+            lifetime: record.lifetime, isDelete: record.isDelete)
     }
 
     /// Appends the source's record at `entry`, which is read here unless `bytes` has it.
@@ -349,7 +410,7 @@ struct CompactionCopier {
         try builder.apply(
             ScannedRecord(
                 offset: place, header: header, length: length, appendedAt: time,
-                isDelete: isDelete, lifetime: lifetime),
+                isDelete: isDelete, lifetime: lifetime, check: entry.check),
             summary: entry.summary ?? summaries(key))
         if buffer.readableBytes >= CompactionCopier.gatheredBytes { try writeBuffer() }
     }

@@ -20,10 +20,13 @@ struct Compactor: ~Copyable, Sendable {
     private let isAborted = Atomic(false)
 
     /// Copies the live needles, and keeps the result in ``prepared``.
+    ///
+    /// What was deleted after the Unix second `cutoff` is copied too.
     @discardableResult
-    func prepare(_ rebase: RebaseRequest? = nil, for volume: Volume) throws(NeedleError)
-        -> CompactionProgress
-    {
+    func prepare(
+        _ rebase: RebaseRequest? = nil, keepingDeletesAfter cutoff: UInt64? = nil,
+        for volume: Volume
+    ) throws(NeedleError) -> CompactionProgress {
         try volume.state.withLock { state throws(NeedleError) in
             guard !state.isClosed else { throw .closed(volume.id) }
             try state.restrictions.requireRewritable(volume.id)
@@ -42,17 +45,28 @@ struct Compactor: ~Copyable, Sendable {
         var copied: CompactionProgress?
         defer { volume.meters.rewrite.reset() }
         do throws(NeedleError) {
-            volume.environment.space.makeRoom(for: volume.compactedBytes)
+            let keptBytes = cutoff.map { YoungDeletes(after: $0, in: volume).bytes } ?? 0
+            volume.environment.space.makeRoom(
+                for: volume.compactedBytes + (volume.base == nil ? keptBytes : 0))
             try volume.exclusively { () throws(NeedleError) in try volume.prepareForChange() }
             // On a full disk, do not spend the last bytes on an index that will be replaced.
             let isFull = volume.environment.space.reason != nil
             if !isFull { try volume.checkpoint() }
             let progress = try volume.repairingIndex { () throws(NeedleError) in
                 volume.meters.rewrite.reset()
-                if let rebase { return try Rebaser.copy(volume, rebase) }
-                return try copyLiveNeedles(withUnindexed: isFull, for: volume)
+                if let rebase {
+                    return try Rebaser.copy(volume, rebase, keepingDeletesAfter: cutoff)
+                }
+                return try copyLiveNeedles(
+                    withUnindexed: isFull, keepingDeletesAfter: cutoff, for: volume)
             }
             copied = progress
+            if let cutoff {
+                // The files that were deleted meanwhile must not be copied while writes wait.
+                let (end, final) = volume.state.withLock { ($0.end, $0.deleteLog.finalThrough) }
+                try catchUp(progress, to: end, for: volume)
+                progress.copier.builder.deleteLog.finalThrough = max(final, cutoff)
+            }
             // Fences wait for the commit of a rebase, so little work may be left for it.
             if rebase?.isCompaction == false { try approach(progress, for: volume) }
             // The lock orders this check and an abort, so that one of them discards the copy.
@@ -125,22 +139,32 @@ struct Compactor: ~Copyable, Sendable {
     }
 
     /// Copies the live needles in the index and, if `withUnindexed`, those above the watermark.
-    private func copyLiveNeedles(withUnindexed: Bool, for volume: Volume) throws(NeedleError)
-        -> CompactionProgress
-    {
+    private func copyLiveNeedles(
+        withUnindexed: Bool, keepingDeletesAfter cutoff: UInt64?, for volume: Volume
+    ) throws(NeedleError) -> CompactionProgress {
+        let keepsHistory = cutoff != nil && volume.kind.keepsHistory && !volume.isIncomplete
+        if keepsHistory { try volume.prepareFingerprints() }
         let (source, from, unindexed) = volume.state.withLock {
             withUnindexed
                 ? ($0.generation, $0.end, $0.unindexed) : ($0.generation, $0.watermark, RecentMap())
         }
+        let young = cutoff.map { YoungDeletes(after: $0, in: volume) }
+        var history: YoungHistory?
+        if keepsHistory, let young {
+            history = try YoungHistory(of: source.data, to: from, young, volume: volume)
+        }
+        // The records from this offset on are copied in their order.
+        let replayed = history?.start ?? from
         var superBlock = source.data.superBlock
         superBlock.revision &+= 1
         superBlock.extraLength = 0
         let number = volume.takeGenerationNumber()
         let live = volume.state.withLock { $0.end - min(volume.garbage(in: $0).bytes, $0.end) }
-        let file = try Self.createTargetFile(superBlock, live, for: volume)
+        let file = try Self.createTargetFile(superBlock, live + (young?.bytes ?? 0), for: volume)
         let target = DataFile(volume: volume.id, file: file, superBlock: superBlock)
         let index = try NeedleIndex(volume: volume.id, path: volume.paths.index(number))
-        var copier = Self.makeCopier(from: source.data, to: target, index: index, for: volume)
+        var copier = Self.makeCopier(
+            from: source.data, to: target, index: index, keepsDeletes: young != nil, for: volume)
         let now = volume.environment.now() / 1_000_000_000
         let meter = volume.meters.rewrite
         meter.begin(total: live)
@@ -153,8 +177,7 @@ struct Compactor: ~Copyable, Sendable {
                         throw .index(
                             volume.id, "the entry of needle \(hex(key)) has a wrong checksum")
                     }
-                    // Records at or after `from` are copied by the catch-up rounds.
-                    if !entry.isDeleted, entry.offset < from, unindexed[key] == nil {
+                    if !entry.isDeleted, entry.offset < replayed, unindexed[key] == nil {
                         live.append((key, entry))
                     }
                 }
@@ -166,9 +189,14 @@ struct Compactor: ~Copyable, Sendable {
                     meter.advance(by: source.data.length(size: file.entry.size))
                 }
             }
-            for (key, entry) in unindexed.ascending where !entry.isDeleted {
+            for (key, entry) in unindexed.ascending
+            where !entry.isDeleted && entry.offset < replayed {
                 try copier.copyLive(key, entry, now: now)
             }
+            func check() throws(NeedleError) { try checkAbort(of: volume) }
+            try history?.copyReplacedVersions(with: &copier, now: now, checkAbort: check)
+            try young?.copy(before: replayed, with: &copier, checkAbort: check)
+            try history?.replay(with: &copier, now: now, checkAbort: check)
             try copier.finishLive(now: now)
             try Self.settle(target, index, like: source)
         } catch {
@@ -196,7 +224,7 @@ struct Compactor: ~Copyable, Sendable {
     /// Returns a copier that reads `view`, if given, instead of `source`.
     static func makeCopier(
         from source: DataFile, through view: DataFile? = nil, to target: DataFile,
-        index: NeedleIndex, for volume: Volume
+        index: NeedleIndex, keepsDeletes: Bool, for volume: Volume
     ) -> CompactionCopier {
         var copier = CompactionCopier(
             source: view ?? source, target: target, index: index, kind: volume.kind,
@@ -210,6 +238,9 @@ struct Compactor: ~Copyable, Sendable {
         copier.builder.knownBlockRow = { volume.blockRow($0) }
         copier.matchesIndex = { needle, entry in
             volume.matchesIndex(needle.id, entry, in: source, source.summary(of: needle))
+        }
+        if keepsDeletes {
+            copier.sourceEntry = { (key) throws(NeedleError) in try volume.locate(key)?.1 }
         }
         copier.unusedKey = {
             volume.state.withLock { $0.counts.maxKey < .max ? $0.counts.maxKey + 1 : nil }
@@ -299,7 +330,7 @@ struct Compactor: ~Copyable, Sendable {
         let end = volume.state.withLock { $0.end }
         try catchUp(progress, to: end, for: volume)
         try progress.finishRebase(of: volume)
-        if volume.kind.keepsHistory { try progress.copier.markComplete(after: volume.lastAppend) }
+        try progress.finishHistory(of: volume)
         try disk { () throws(DiskError) in try target.data.file.sync() }
         var counts = progress.copier.builder.counts
         let old = volume.state.withLock { $0.counts }
@@ -311,6 +342,7 @@ struct Compactor: ~Copyable, Sendable {
         // Compaction drops gaps (unreadable ranges) without recovering the records in them, so the
         // new index must still report the loss.
         counts.damagedBytes = old.damagedBytes
+        counts.isTTLConfirmed = old.isTTLConfirmed || counts.files == 0
         counts.wasRebuiltOverGap = volume.isIncomplete
         // A file stored below `gapEnd` may be outdated, because a gap may hide its overwrite or
         // delete. Compaction has reordered the records by key, so `gapEnd` must now cover the whole
@@ -345,9 +377,10 @@ struct Compactor: ~Copyable, Sendable {
             state.lastRecord = final.lastRecord
             state.counts = final.counts
             state.deleteLog = final.deleteLog
-            // The copy has none of the earlier marks, and needs none before a client's change.
-            state.historyMark = .witnessed
+            // A copy without the earlier marks needs none before a client's change.
+            if !progress.copier.keepsMarks { state.historyMark = .witnessed }
             state.isDirty = false
+            state.wholeFrom = 0
             state.isDamaged = false
             state.damage = damaged
             state.savedDamage = damaged.saved
@@ -357,15 +390,16 @@ struct Compactor: ~Copyable, Sendable {
         }
         progress.isSwitched = true
         // If the rename is not durable, the next start may find the old data file. So after a
-        // failed sync, keep the old index and acknowledge no more writes.
+        // failed sync, keep the old index and acknowledge no writes until a later one succeeds.
         do throws(DiskError) {
             try volume.environment.disk.syncDirectory(volume.paths.directory)
         } catch {
-            volume.becomeReadOnly(
-                "the compaction commit could not be synced (\(error)); restart after checking the "
-                    + "disk")
+            OwedSyncs.record(
+                [(volume.environment.disk, volume.paths.directory)], replacedIndex: replaced,
+                in: volume, "the compaction commit could not be synced (\(error))")
             throw NeedleError(error)
         }
         volume.paths.removeIndex(replaced)
+        volume.noteSynced(target.data, through: final.watermark)
     }
 }

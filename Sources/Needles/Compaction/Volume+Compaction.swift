@@ -5,8 +5,15 @@ extension Volume {
     ///
     /// Blocks, and obeys the store's rate limit. Reads, writes and deletes continue on the old file
     /// until ``commitCompaction()``. Closing the volume discards the copy.
-    public func compact() throws(NeedleError) {
-        _ = try delayingClose { () throws(NeedleError) in try compactor.prepare(for: self) }
+    public func compact() throws(NeedleError) { try compact(keepingDeletesAfter: nil) }
+
+    /// Like ``compact()``, but also copies what was deleted after the Unix second `cutoff`.
+    ///
+    /// A bucket's names keep their whole history from then on.
+    package func compact(keepingDeletesAfter cutoff: UInt64?) throws(NeedleError) {
+        _ = try delayingClose { () throws(NeedleError) in
+            try compactor.prepare(keepingDeletesAfter: cutoff, for: self)
+        }
     }
 
     /// Switches to the copy that ``compact()`` made.

@@ -1,4 +1,6 @@
+import Bytes
 import Model
+import Platform
 
 /// Validates the superblock, which has no checksum, against the records and the index.
 extension DataFile {
@@ -35,6 +37,37 @@ extension DataFile {
         throw .damaged(
             volume, offset: 6, expected: "extra length 0, as records follow the superblock",
             found: "\(superBlock.extraLength)")
+    }
+
+    /// Returns whether the superblock's TTL is beyond doubt, because one of the first records has it.
+    func confirmsTTL(end: UInt64) throws(NeedleError) -> Bool {
+        guard thin == nil, end > superBlock.firstRecord else { return true }
+        var cursor = RecordCursor(self, to: end)
+        let seconds = superBlock.ttl.seconds
+        return try !cursor.batch(count: 1, bytes: 1 << 20) { step in
+            step.indexed?.lifetime?.seconds == seconds ? step : nil
+        }.isEmpty
+    }
+
+    /// Returns a file as its index knows it, if its superblock has changed and the index belongs to it.
+    ///
+    /// The revision stays, because another program's compaction may have raised it.
+    static func restored(_ file: any DiskFile, of volume: VolumeID, by checkpoint: Checkpoint)
+        throws(NeedleError) -> DataFile?
+    {
+        let start = try readBuffer(file, at: 0, count: ThinHeader.signatureLength)
+        let stored = Array(start.readableBytesView)
+        guard var known = checkpoint.superBlock, stored.count >= SuperBlock.length,
+            !ThinHeader.begins(stored)
+        else { return nil }
+        known.revision = UInt16(stored[4]) << 8 | UInt16(stored[5])
+        guard !stored.starts(with: known.bytes) else { return nil }
+        let data = DataFile(volume: volume, file: file, superBlock: known)
+        if checkpoint.lastRecord > 0 { return try checkpoint.hasLastRecord(of: data) ? data : nil }
+        // The index of a volume that was still empty knows no record, so the records must agree with it.
+        let length = try disk { () throws(DiskError) in try file.length() }
+        guard !known.ttl.isNone, try data.confirmsTTL(end: length) else { return nil }
+        return data
     }
 
     private func wrongVersion(expected: UInt8) -> NeedleError {

@@ -21,6 +21,8 @@ final class DataFile: Sendable {
     /// Notices writes by other programs.
     let watch: WriteWatch
     let verified = VerifiedBodies()
+    /// The file's identity, once ``SyncedRanges`` has asked for it.
+    let identity = Atomic<UInt64>(0)
     /// The mapping that a ``ValueSource`` creates, if the store asks for one.
     let mapping = AtomicLazyReference<FileMapping>()
 
@@ -135,7 +137,7 @@ final class DataFile: Sendable {
     ) throws(NeedleError) -> StoredNeedle {
         try StoredNeedle(
             record: record, volume: volume, version: version, offset: entry.offset, id: id,
-            size: entry.size)
+            size: entry.size, check: entry.check)
     }
 
     /// The header of a record; `nil` past the end of the file.
@@ -178,7 +180,8 @@ final class DataFile: Sendable {
         let rest = try readBuffer(file, at: entry.offset + start, count: count)
         guard rest.readableBytes == count else { return nil }
         return MetaCRCFault.check(
-            head: head.readableBytesSpan, rest: rest, size: entry.size, version: version
+            head: head.readableBytesSpan, rest: rest.readableBytesSpan, size: entry.size,
+            indexed: .unknown, version: version
         ).fault
     }
 

@@ -52,6 +52,13 @@ struct MetaCRCFault {
         /// The padding was written by SeaweedFS, or is too short to be conclusive.
         case unknown
         case broken(MetaCRCFault)
+        /// The record does not match the check of its index entry.
+        case changed
+
+        /// Whether the record is damaged, whoever wrote its padding.
+        var provesDamage: Bool {
+            if case .changed = self { true } else { fault?.changedByte != nil }
+        }
 
         var fault: MetaCRCFault? { if case .broken(let fault) = self { fault } else { nil } }
     }
@@ -59,19 +66,17 @@ struct MetaCRCFault {
     /// Checks the metadata CRC of a record, given everything except its data.
     ///
     /// `head` has the bytes before the data. `rest` has the bytes after it, including the padding.
-    static func check(head: RawSpan, rest: ByteBuffer, size: UInt32, version: UInt8) -> Check {
-        check(head: head, rest: rest.readableBytesSpan, size: size, version: version)
-    }
-
     @inline(__always)
-    static func check(head: RawSpan, rest: RawSpan, size: UInt32, version: UInt8) -> Check {
+    static func check(
+        head: RawSpan, rest: RawSpan, size: UInt32, indexed: MetadataCheck, version: UInt8
+    ) -> Check {
         let padding = Record.padding(size: size, version: version)
         let length = rest.byteCount - padding
-        guard version == 3, padding >= 2, length >= Record.footerLength(version) else {
-            return .unknown
-        }
+        guard version == 3, length >= Record.footerLength(version) else { return .unknown }
         let crc = CRC32C.checksum(
             rest.extracting(0..<length), continuing: CRC32C.checksum(head))
+        if indexed.contradicts(MetadataCheck(crc: crc)) { return .changed }
+        guard padding >= 2 else { return .unknown }
         guard padding >= 4 else {
             // The padding has room for only two or three metadata CRC bytes. Read the record's last
             // four bytes, and mask out those that precede the padding.
@@ -89,7 +94,9 @@ struct MetaCRCFault {
     }
 
     /// Checks the metadata CRC of the complete record at the start of the buffer `record`.
-    static func check(record: ByteBuffer, size: UInt32, dataLength: Int, version: UInt8) -> Check {
+    static func check(
+        record: ByteBuffer, size: UInt32, indexed: MetadataCheck, dataLength: Int, version: UInt8
+    ) -> Check {
         let headLength = RecordHeader.length + (size > 0 ? 4 : 0)
         let start = headLength + dataLength
         guard version == 3,
@@ -98,8 +105,8 @@ struct MetaCRCFault {
                 length: Int(Record.length(size: size, version: version)) - start)
         else { return .unknown }
         return check(
-            head: record.readableBytesSpan.extracting(0..<headLength), rest: rest, size: size,
-            version: version)
+            head: record.readableBytesSpan.extracting(0..<headLength), rest: rest.readableBytesSpan,
+            size: size, indexed: indexed, version: version)
     }
 
     /// Returns whether the `stored` cookie is the `verified` (original) one with some bytes zeroed.

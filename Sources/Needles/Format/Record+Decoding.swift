@@ -59,11 +59,10 @@ extension Record {
 extension StoredNeedle {
     /// Decodes a whole record and verifies its checksum.
     ///
-    /// `record` holds exactly the record at `offset`. `id` and `size` are the values in the index.
+    /// `record` holds exactly the record at `offset`. `id`, `size` and `check` are the index's.
     init(
         record: borrowing ByteBuffer, volume: VolumeID, version: UInt8, offset: UInt64,
-        id: NeedleKey,
-        size: UInt32
+        id: NeedleKey, size: UInt32, check: MetadataCheck = .unknown
     ) throws(NeedleError) {
         let start = record.readerIndex
         guard let header = RecordHeader(record, at: start) else {
@@ -99,8 +98,9 @@ extension StoredNeedle {
                 found: hex(crc))
         }
         let metaCRC = MetaCRCFault.check(
-            record: record, size: size, dataLength: data.readableBytes, version: version)
-        guard metaCRC.fault?.changedByte == nil else {
+            record: record, size: size, indexed: check, dataLength: data.readableBytes,
+            version: version)
+        guard !metaCRC.provesDamage else {
             throw .damaged(
                 volume, offset: offset, expected: "needle \(hex(id))", found: MetaCRCFault.text)
         }

@@ -3,6 +3,17 @@ import Model
 import Platform
 
 extension Record {
+    /// What the writer of a record has to know about it.
+    struct Encoded {
+        /// The size field.
+        let size: UInt32
+        /// The number of bytes before the data.
+        let headLength: Int
+        /// The append time, which is the one that was asked for or a few nanoseconds later.
+        let time: UInt64
+        let check: MetadataCheck
+    }
+
     /// Appends the record of a needle to `buffer`, in format `version`.
     ///
     /// Version 1 stores no metadata, such as the name. If the body is in a temporary file (a spool)
@@ -12,14 +23,12 @@ extension Record {
     /// `offset` is the record's position in the data file. `now` is the monotonic append time,
     /// which may be ahead of the wall time `clock`.
     ///
-    /// - Returns: The size field, the number of bytes before the data, and the append time, which
-    ///   is `now` or a few nanoseconds later.
     /// - Throws: If the record would overflow the signed size field. Nothing is appended then.
     static func encode(
         _ header: (key: NeedleKey, cookie: UInt32), _ content: NeedleContent, checksum: UInt32,
         version: UInt8, volumeTTL: TimeToLive, now: UInt64, clock: UInt64? = nil, at offset: UInt64,
         hasData: Bool = true, into buffer: inout ByteBuffer
-    ) throws(NeedleError) -> (size: UInt32, headLength: Int, time: UInt64) {
+    ) throws(NeedleError) -> Encoded {
         let dataLength = content.body.length
         guard dataLength <= largestSize else { throw tooLarge(dataLength) }
         if dataLength == 0, version >= 2 {
@@ -53,16 +62,15 @@ extension Record {
         buffer.setInteger(UInt32(size), at: start + RecordHeader.length - 4)
         let parts = Parts(
             head: start..<start + headLength, fields: fields, size: UInt32(size), offset: offset)
-        let time = put(
+        return put(
             footerFor: parts, checksum: checksum, version: version, now: now, isDelete: false,
             into: &buffer)
-        return (UInt32(size), headLength, time)
     }
 
     private static func encodeEmptyFile(
         _ header: (key: NeedleKey, cookie: UInt32), version: UInt8, now: UInt64,
         at offset: UInt64, into buffer: inout ByteBuffer
-    ) -> (size: UInt32, headLength: Int, time: UInt64) {
+    ) -> Encoded {
         let start = buffer.writerIndex
         buffer.writeMultipleIntegers(
             header.cookie, header.key, emptyFileSize, UInt32(emptyFile.count))
@@ -72,10 +80,9 @@ extension Record {
         buffer.writeInteger(Flags.compressed.rawValue)
         let parts = Parts(
             head: start..<start + headLength, fields: fields, size: emptyFileSize, offset: offset)
-        let time = put(
+        return put(
             footerFor: parts, checksum: emptyFileChecksum, version: version, now: now,
             isDelete: false, into: &buffer)
-        return (emptyFileSize, headLength, time)
     }
 
     private static func tooLarge(_ length: UInt64) -> NeedleError {
@@ -170,31 +177,32 @@ extension Record {
     /// A metadata CRC that is truncated to fit the padding could still match after a torn write has
     /// zeroed the cookie. In that case the append time is incremented, which changes the metadata
     /// CRC, until the tear would be detected.
-    ///
-    /// - Returns: The append time that was written.
     @discardableResult
     private static func put(
         footerFor parts: Parts, checksum: UInt32, version: UInt8, now: UInt64, isDelete: Bool,
         into buffer: inout ByteBuffer
-    ) -> UInt64 {
+    ) -> Encoded {
         buffer.writeInteger(checksum)
         var time = now
         let place = buffer.writerIndex
         if version == 3 { buffer.writeInteger(time) }
         let padding = padding(size: parts.size, version: version)
-        var metaCRC = metaCRC(crc: crc(buffer, parts), isDelete: isDelete, room: padding)
+        var covering = crc(buffer, parts)
+        var metaCRC = metaCRC(crc: covering, isDelete: isDelete, room: padding)
         if version == 3, padding < 4 {
             while passesWhenTorn(buffer, parts, metaCRC: metaCRC, padding) {
                 time += 1
                 buffer.setInteger(time, at: place)
-                metaCRC = Record.metaCRC(
-                    crc: crc(buffer, parts), isDelete: isDelete, room: padding)
+                covering = crc(buffer, parts)
+                metaCRC = Record.metaCRC(crc: covering, isDelete: isDelete, room: padding)
             }
         }
         // The padding is the start of this word, and one write is cheaper than one for each byte.
         buffer.writeInteger(UInt64(metaCRC) << 32)
         buffer.moveWriterIndex(to: buffer.writerIndex - 8 + padding)
-        return time
+        return Encoded(
+            size: parts.size, headLength: parts.head.count, time: time,
+            check: version == 3 && parts.size > 0 ? MetadataCheck(crc: covering) : .unknown)
     }
 
     /// Returns whether a metadata CRC truncated to `padding` bytes could fail to detect a torn

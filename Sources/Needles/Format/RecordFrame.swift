@@ -15,6 +15,8 @@ struct RecordFrame {
     let appendedAt: UInt64
     /// Whether the frame matches its metadata CRC in the record's padding.
     let hasMetaCRC: Bool
+    /// The check that the frame has as it is stored now.
+    let check: MetadataCheck
     /// Whether the record is an ``Envelope``, the stand-in for a damaged or lost file.
     let isEnvelope: Bool
 
@@ -87,7 +89,7 @@ extension DataFile {
             fields: rest.getSlice(at: 0, length: fields).flatMap { RecordFields($0) },
             checksum: checksum,
             appendedAt: version == 3 ? rest.getInteger(at: fields + 4, as: UInt64.self) ?? 0 : 0,
-            hasMetaCRC: hasMetaCRC,
+            hasMetaCRC: hasMetaCRC, check: MetadataCheck(crc: crc),
             isEnvelope: hasMetaCRC && fields == 1
                 && rest.getInteger(at: 0, as: UInt8.self) == RecordFrame.envelopeFlags)
     }
@@ -99,15 +101,17 @@ extension DataFile {
 
     /// Returns whether corruption could have flipped exactly `bits` in the record's stored cookie.
     func isCookieDamaged(_ entry: IndexEntry, by bits: UInt32) -> Bool {
-        // An envelope copies its cookie from a damaged header, so any bit may be wrong.
-        (try? metaCRCFault(entry))?.cookieChange == bits
-            || (try? frame(at: entry.offset))?.isEnvelope == true
+        if let fault = try? metaCRCFault(entry) { return fault.cookieChange == bits }
+        // An envelope copies its cookie from a damaged header, so any bit may be wrong. So may any
+        // bit of a record whose short metadata CRC cannot locate the damage.
+        guard let frame = try? frame(at: entry.offset) else { return false }
+        return frame.isEnvelope || frame.check.contradicts(entry.check)
     }
 
     /// Returns the frame of a damaged record if its metadata CRC confirms the key and size.
     func verifiedFrame(of key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) -> RecordFrame? {
         guard let frame = try frame(at: entry.offset), frame.hasMetaCRC, frame.header.id == key,
-            frame.header.size == entry.size
+            frame.header.size == entry.size, !frame.check.contradicts(entry.check)
         else { return nil }
         // A short metadata CRC may match by chance, so the index has the last word.
         if Record.padding(size: entry.size, version: version) < 4, !frame.isEnvelope,

@@ -15,6 +15,9 @@ struct SuperBlock: Equatable {
     var revision: UInt16 = 0
     var extraLength: UInt16 = 0
 
+    /// Whether it has the current version and no extra section, as weed writes it.
+    var isPlain: Bool { version == Self.currentVersion && extraLength == 0 }
+
     var firstRecord: UInt64 {
         let end = UInt64(SuperBlock.length) + (version >= 2 ? UInt64(extraLength) : 0)
         return (end + 7) & ~7

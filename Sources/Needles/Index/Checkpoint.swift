@@ -27,6 +27,8 @@ struct Checkpoint: Equatable {
     ///
     /// This applies only to the records below the watermark.
     var isComplete = false
+    /// The data file's superblock, which has no checksum of its own, if it is known to be right.
+    var superBlock: SuperBlock?
 
     /// The encoded checkpoint: big-endian fields followed by their CRC-32C.
     var bytes: ByteBuffer {
@@ -38,9 +40,10 @@ struct Checkpoint: Equatable {
             counts.lastAppend, counts.lastWrite)
         buffer.writeInteger(counts.damagedBytes)
         let flags: UInt8 = (isDamaged ? 1 : 0) | (isComplete ? 2 : 0)
-        buffer.writeInteger(flags | (counts.wasRebuiltOverGap ? 4 : 0))
+        buffer.writeInteger(
+            flags | (counts.wasRebuiltOverGap ? 4 : 0) | (superBlock == nil ? 0 : 8))
         buffer.writeInteger(counts.doubtfulEnd)
-        while buffer.readableBytes < Checkpoint.length - 4 { buffer.writeInteger(UInt8(0)) }
+        buffer.writeBytes(Array(superBlock?.bytes[1...3] ?? [0, 0, 0]))
         buffer.writeInteger(CRC32C.checksum(buffer.readableBytesSpan))
         return buffer
     }
@@ -58,6 +61,21 @@ struct Checkpoint: Equatable {
         self.counts = counts
         self.deleteLog = deleteLog
         fingerprint = try Volume.fingerprint(data, record: lastRecord)
+        let block = data.superBlock
+        if block.isPlain, data.thin == nil, block.ttl.isNone || counts.isTTLConfirmed {
+            superBlock = block
+        }
+    }
+
+    /// Returns whether a data file has the last record, or that record with one byte changed.
+    ///
+    /// A rebuild would trust the changed record, and forget what the index knows of all others.
+    func hasLastRecord(of data: DataFile) throws(NeedleError) -> Bool {
+        let found = try Volume.fingerprint(data, record: lastRecord)
+        guard found != fingerprint else { return true }
+        let length = RecordHeader.length + Record.footerLength(data.version)
+        let fault = MetaCRCFault(metaCRC: fingerprint, expected: found, length: length, size: 0)
+        return fault?.changedByte != nil
     }
 
     /// Decodes a checkpoint, or returns `nil` if it is corrupt or has another format version.
@@ -77,7 +95,9 @@ struct Checkpoint: Equatable {
                     as: (UInt64, UInt64, UInt64, UInt64, UInt64, UInt64).self),
             let damaged = buffer.readInteger(as: UInt64.self),
             let flags = buffer.readInteger(as: UInt8.self),
-            let gapEnd = buffer.readInteger(as: UInt64.self)
+            let gapEnd = buffer.readInteger(as: UInt64.self),
+            let (replication, count, unit) = buffer.readMultipleIntegers(
+                as: (UInt8, UInt8, UInt8).self)
         else { return nil }
         self.revision = UInt16(truncatingIfNeeded: revision)
         self.watermark = watermark
@@ -89,6 +109,13 @@ struct Checkpoint: Equatable {
             files: files, deletes: deletes, deletedBytes: deletedBytes, maxKey: maxKey,
             lastAppend: lastAppend, lastWrite: lastWrite, damagedBytes: damaged,
             wasRebuiltOverGap: flags & 4 != 0 && damaged > 0, gapEnd: gapEnd)
+        guard flags & 8 != 0 else { return }
+        var block = SuperBlock(
+            replication: ReplicaPlacement(stored: replication), ttl: TimeToLive(stored: count, unit)
+        )
+        block.revision = self.revision
+        superBlock = block
+        counts.isTTLConfirmed = !block.ttl.isNone
     }
 
     /// Returns the checksum that ends a further row, and ties it to an encoded checkpoint.
@@ -133,6 +160,8 @@ struct Counts: Equatable {
     var gapEnd: UInt64 = 0
     /// The index stores these in a row of their own, which may be missing.
     var ages = FileAges()
+    /// Whether something other than the superblock vouches for its TTL, by which the volume ends.
+    var isTTLConfirmed = false
 
     /// The offset below which a record may have been superseded by one lost in a gap.
     ///

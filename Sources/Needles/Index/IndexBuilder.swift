@@ -86,12 +86,13 @@ struct IndexBuilder {
         }
         lastRecord = record.offset
         if record.header.size > BlockRow.wholeFileBytes, let row = knownBlockRow(key) { add(row) }
-        var new = IndexEntry(offset: record.offset, size: record.header.size)
+        var new = IndexEntry(offset: record.offset, size: record.header.size, check: record.check)
         new.summary = summary
         if isDelete {
             guard let old else { return }
             new.offset = old.offset
             new.size = old.size
+            new.check = old.check
             new.isDeleted = true
             // A repeated delete keeps the time of the first.
             if old.isDeleted {
@@ -99,12 +100,12 @@ struct IndexBuilder {
             } else {
                 deleteLog.add(
                     bytes: data.length(size: old.size) + record.length,
-                    at: record.appendedAt / 1_000_000_000, size: record.end)
+                    at: record.appendedAt / 1_000_000_000, size: record.end, offset: record.offset)
             }
         } else if logsOverwrites, let old, !old.isDeleted {
             deleteLog.add(
                 bytes: data.length(size: old.size), at: record.appendedAt / 1_000_000_000,
-                size: record.end)
+                size: record.end, offset: record.offset)
         }
         try put(key, new, replacing: old)
     }
@@ -117,7 +118,8 @@ struct IndexBuilder {
     {
         var summary: RecordSummary?
         if digest != nil {
-            let entry = IndexEntry(offset: record.offset, size: record.header.size)
+            let entry = IndexEntry(
+                offset: record.offset, size: record.header.size, check: record.check)
             summary =
                 record.isDelete
                 ? .tombstone(at: record.appendedAt)

@@ -9,20 +9,40 @@ struct IndexEntry: Equatable {
     var offset: UInt64
     /// The size field of the record header.
     var size: UInt32
-    /// Whether the needle was deleted; `offset` and `size` then refer to the deleted record.
-    var isDeleted: Bool
-    /// The storage for ``summary``, as an optional would add eight bytes to each entry.
-    private var hasSummary = false
+    /// The low three bytes as they are stored, and whether there is a summary.
+    ///
+    /// Separate properties would add eight bytes to each entry.
+    private var bits: UInt32
     private var storedSummary = RecordSummary(fingerprint: 0, appendTime: 0)
+
+    private static let deletedBit: UInt32 = 1 << 16
+    private static let summaryBit: UInt32 = 1 << 24
+    private static let storedBits = summaryBit - 1
+
+    /// Whether the needle was deleted; the other properties then refer to the deleted record.
+    var isDeleted: Bool {
+        get { bits & Self.deletedBit != 0 }
+        set { bits = bits & ~Self.deletedBit | (newValue ? Self.deletedBit : 0) }
+    }
+
+    var check: MetadataCheck {
+        get { MetadataCheck(bits: bits) }
+        set { bits = bits & ~MetadataCheck.mask | newValue.bits }
+    }
 
     /// The file's fingerprint and append time; `nil` if the index has none or the lookup did not
     /// load them.
     var summary: RecordSummary? {
-        get { hasSummary ? storedSummary : nil }
+        get { bits & Self.summaryBit != 0 ? storedSummary : nil }
         set {
-            hasSummary = newValue != nil
+            bits = bits & ~Self.summaryBit | (newValue != nil ? Self.summaryBit : 0)
             storedSummary = newValue ?? RecordSummary(fingerprint: 0, appendTime: 0)
         }
+    }
+
+    /// Entries are equal whether or not they have the check, which follows from their record.
+    static func == (one: IndexEntry, other: IndexEntry) -> Bool {
+        one.isSameRecord(as: other) && one.summary == other.summary
     }
 
     /// Returns whether the entries are equal, ignoring their summaries.
@@ -35,19 +55,19 @@ struct IndexEntry: Equatable {
 
     /// Encodes the entry as the 16-byte value that the index stores for `key`.
     ///
-    /// The first word holds the offset divided by 8 (5 bytes), flags (1 byte) and zeros (2 bytes).
+    /// The first word holds the offset divided by 8 (5 bytes), and the check and the delete flag.
     /// The second holds the size (4 bytes) and a CRC-32C of the key and the preceding twelve bytes.
     /// All fields are big-endian (`docs/internals/format.md`, index).
     func words(for key: NeedleKey) -> (UInt64, UInt64) {
-        let first = (offset >> 3) << 24 | (isDeleted ? 1 << 16 : 0)
+        let first = (offset >> 3) << 24 | UInt64(bits & Self.storedBits)
         let crc = IndexEntry.checksum(key, first, size)
         return (first, UInt64(size) << 32 | UInt64(crc))
     }
 
-    init(offset: UInt64, size: UInt32, isDeleted: Bool = false) {
+    init(offset: UInt64, size: UInt32, isDeleted: Bool = false, check: MetadataCheck = .unknown) {
         self.offset = offset
         self.size = size
-        self.isDeleted = isDeleted
+        bits = check.bits | (isDeleted ? Self.deletedBit : 0)
     }
 
     /// Decodes the two words stored for `key`; `nil` when their checksum is wrong.
@@ -57,7 +77,7 @@ struct IndexEntry: Equatable {
             return nil
         }
         offset = (words.0 >> 24) << 3
-        isDeleted = words.0 >> 16 & 1 == 1
+        bits = UInt32(truncatingIfNeeded: words.0) & Self.storedBits
     }
 
     private static func checksum(_ key: UInt64, _ first: UInt64, _ size: UInt32) -> UInt32 {

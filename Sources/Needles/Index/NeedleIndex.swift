@@ -23,6 +23,8 @@ final class NeedleIndex: Sendable {
     private static let agesKey: UInt64 = 5
     /// The key of the `DeleteLog` in that table.
     private static let deleteLogKey: UInt64 = 6
+    /// The key of what only the replica itself needs of that log.
+    private static let deletePlacesKey: UInt64 = 7
 
     let volume: VolumeID
     let path: String
@@ -192,9 +194,11 @@ final class NeedleIndex: Sendable {
                     // Key 0 of `meta` holds the checkpoint.
                     try transaction.put(bytes.readableBytesSpan, for: 0, in: meta)
                     try transaction.put(ages.readableBytesSpan, for: Self.agesKey, in: meta)
-                    if !checkpoint.deleteLog.groups.isEmpty {
-                        let row = checkpoint.deleteLog.row(for: bytes)
+                    if checkpoint.deleteLog != DeleteLog() {
+                        let (row, places) = checkpoint.deleteLog.rows(for: bytes)
                         try transaction.put(row.readableBytesSpan, for: Self.deleteLogKey, in: meta)
+                        try transaction.put(
+                            places.readableBytesSpan, for: Self.deletePlacesKey, in: meta)
                     }
                 }
                 try writer.finish(transaction)
@@ -205,6 +209,22 @@ final class NeedleIndex: Sendable {
         }
     }
 
+    /// Gives the stored entries the checks of `entries`, if they still are for the same records.
+    ///
+    /// The keys must ascend, and no checkpoint may run meanwhile.
+    func storeChecks(of entries: [KeyedEntry]) throws(NeedleError) {
+        var changes: [KeyedEntry] = []
+        for (key, entry) in entries where entry.check != .unknown {
+            guard var stored = try lookup(key), stored.isSameRecord(as: entry),
+                stored.check != entry.check
+            else { continue }
+            stored.check = entry.check
+            changes.append((key, stored))
+        }
+        guard !changes.isEmpty else { return }
+        try commit(changes, try checkpoint(), volumeDigest: try volumeDigest())
+    }
+
     /// Tells a mirror about entries; call it after they have changed.
     func noteChanged(_ entries: [KeyedEntry]) {
         changedKeys.withLock { $0?.formUnion(entries.map(\.key)) }
@@ -212,12 +232,13 @@ final class NeedleIndex: Sendable {
 
     /// The checkpoint stored last; `nil` when there is none or it cannot be read.
     func checkpoint() throws(NeedleError) -> Checkpoint? {
-        let (stored, ages, deletes) = try attempt { () throws(LMDBError) in
+        let (stored, ages, deletes, places) = try attempt { () throws(LMDBError) in
             try environment.read { transaction throws(LMDBError) in
                 (
                     try transaction.value(for: 0, in: meta),
                     try transaction.value(for: Self.agesKey, in: meta),
-                    try transaction.value(for: Self.deleteLogKey, in: meta)
+                    try transaction.value(for: Self.deleteLogKey, in: meta),
+                    try transaction.value(for: Self.deletePlacesKey, in: meta)
                 )
             }
         }
@@ -226,7 +247,11 @@ final class NeedleIndex: Sendable {
         if checkpoint.counts.files > 0 {
             checkpoint.counts.ages = FileAges(ByteBuffer(bytes: ages ?? []), for: bytes) ?? .unknown
         }
-        if let deletes, let log = DeleteLog(row: ByteBuffer(bytes: deletes), for: bytes) {
+        if let deletes,
+            let log = DeleteLog(
+                row: ByteBuffer(bytes: deletes), places: ByteBuffer(bytes: places ?? []), for: bytes
+            )
+        {
             checkpoint.deleteLog = log
         }
         return checkpoint

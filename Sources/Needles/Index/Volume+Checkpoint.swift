@@ -56,7 +56,7 @@ extension Volume {
             state.flushing = flushing
             state.recent = state.recent.successor
             state.savedDamage = state.damageToSave
-            state.hasRedatedDeletes = false
+            state.hasUnsavedChange = false
             return (state, flushing)
         }
         let generation = snapshot.generation
@@ -131,6 +131,15 @@ extension Volume {
             }
         }
         try sync(generation.data)
+        noteSynced(generation.data, through: end)
+    }
+
+    /// Tells a later recovery that damage below `end` cannot be a torn write.
+    func noteSynced(_ data: DataFile, through end: UInt64) {
+        guard let ranges = environment.syncedRanges,
+            let start = state.withLock({ $0.generation.data === data ? $0.wholeFrom : nil })
+        else { return }
+        ranges.note(min(start, end)..<end, of: data, at: paths)
     }
 
     func sync(_ data: DataFile) throws(NeedleError) {

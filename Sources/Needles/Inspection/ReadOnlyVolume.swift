@@ -65,6 +65,7 @@ package struct ReadOnlyVolume {
 
     private init(_ paths: VolumePaths, on source: ReadOnlyDisk) throws(NeedleError) {
         var recovery = Recovery(paths: paths, disk: source, logger: .silent)
+        recovery.syncedRanges = SyncedRanges(in: paths.directory, on: source)
         let hasIndex = !paths.indexGenerations().isEmpty || source.exists(paths.legacyIndex)
         var state = try recovery.open()
         let file = state.generation.data.file
@@ -175,7 +176,8 @@ package struct ReadOnlyVolume {
                 let isLive = entry?.offset == record.offset
                 if isLive { visited += 1 }
                 guard isLive || includingObsolete else { continue }
-                let place = IndexEntry(offset: record.offset, size: record.header.size)
+                var place = IndexEntry(offset: record.offset, size: record.header.size)
+                if isLive, let entry { place.check = entry.check }
                 let item = item(record.header.id, place, isLive: isLive)
                 if case .obsolete = item, !includingObsolete { continue }
                 guard try body(item) else { return }

@@ -102,12 +102,13 @@ struct BareReader {
                 for: CRC32C.checksum(rest.extracting(0..<length)))
         else { return .undecided }
         switch MetaCRCFault.check(
-            head: head, rest: rest.extracting(length..<rest.byteCount), size: size, version: 3)
+            head: head, rest: rest.extracting(length..<rest.byteCount), size: size,
+            indexed: file.entry.check, version: 3)
         {
         case .confirmed: break
         // If the index has fingerprints, they decide about such a record.
         case .unknown: if volume.state.withLock({ $0.tally != nil }) { return .undecided }
-        case .broken: return .undecided
+        case .broken, .changed: return .undecided
         }
         if let cookie, cookie != head.bigEndianWord(at: 0) { return .absent }
         let lastSecond = Record.lastSecond(

@@ -252,17 +252,24 @@ package final class VolumeMove: Sendable {
                 try disk.syncDirectory(directory)
             }
         } catch let cause {
+            var unsynced: [(disk: any Disk, path: String)] = []
             do throws(DiskError) {
                 for (disk, directory, from, to) in steps[..<begun].reversed()
                 where !disk.exists(from) {
                     try disk.rename(to, to: from)
-                    try disk.syncDirectory(directory)
+                    if (try? disk.syncDirectory(directory)) == nil {
+                        unsynced.append((disk, directory))
+                    }
                 }
             } catch {
                 isUndecided.store(true, ordering: .relaxed)
                 throw .io(
                     "the move of volume \(volume.id) failed (\(cause)) and could not be undone "
                         + "(\(error)): restart after checking the disks")
+            }
+            // Until the undo is durable, a start could choose the copy, which would lack later changes.
+            if !unsynced.isEmpty {
+                OwedSyncs.record(unsynced, in: volume, "its move could not be undone (\(cause))")
             }
             throw NeedleError(cause)
         }
@@ -279,6 +286,9 @@ package final class VolumeMove: Sendable {
         // Reads may still use the old index, which closes when the last of them ends.
         if moved == nil { mirror?.target.close() }
         guard !isUndecided.load(ordering: .relaxed) else { return }
+        defer { (moved ?? volume).state.withLock { $0.isCompacting = false } }
+        // A start may still choose the copy, which then needs its files; it removes them otherwise.
+        guard volume.state.withLock({ $0.owedSyncs.directories.isEmpty }) else { return }
         let (paths, file, disk) =
             moved == nil
             ? (target.paths, target.paths.moveCopy, target.environment.disk)
@@ -289,7 +299,6 @@ package final class VolumeMove: Sendable {
             volume.environment.logger.warning(
                 "volume \(volume.id): \(file) stays until the next start: \(error)")
         }
-        (moved ?? volume).state.withLock { $0.isCompacting = false }
     }
 
     /// Like ``finish()``, but does not block.

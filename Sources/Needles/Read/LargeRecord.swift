@@ -51,9 +51,10 @@ struct LargeRecord: Sendable {
         metaCRC =
             isWhole
             ? MetaCRCFault.check(
-                head: head.readableBytesSpan, rest: rest, size: entry.size, version: data.version)
+                head: head.readableBytesSpan, rest: rest.readableBytesSpan, size: entry.size,
+                indexed: entry.check, version: data.version)
             : .unknown
-        guard metaCRC.fault?.changedByte == nil else {
+        guard !metaCRC.provesDamage else {
             throw damage(expected: "needle \(hex(id))", found: MetaCRCFault.text)
         }
         if case .confirmed = metaCRC {

@@ -97,7 +97,8 @@ extension DataFile {
             return (needle, needle.length)
         }
         guard let frame = try frame(at: entry.offset), frame.header.id == key,
-            frame.header.size == entry.size, let needle = StoredNeedle(withoutData: frame)
+            frame.header.size == entry.size, !frame.check.contradicts(entry.check),
+            let needle = StoredNeedle(withoutData: frame)
         else { return nil }
         return (needle, UInt64(frame.data.count))
     }

@@ -54,10 +54,11 @@ extension Volume {
         else { return nil }
         let data = generation.data
         switch MetaCRCFault.check(
-            record: buffer, size: entry.size, dataLength: ranges.data.count, version: data.version)
+            record: buffer, size: entry.size, indexed: entry.check, dataLength: ranges.data.count,
+            version: data.version)
         {
         case .confirmed: return ranges
-        case .broken: return nil
+        case .broken, .changed: return nil
         case .unknown:
             guard isSummaryInMemory(key) else { return nil }
             let summary = { [buffer] in

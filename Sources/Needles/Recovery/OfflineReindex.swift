@@ -98,13 +98,12 @@ package struct OfflineReindex {
         return report
     }
 
-    /// Carries fingerprints over, because new ones would make damaged metadata look intact.
+    /// Carries fingerprints and checks over, because new ones would make damaged metadata look intact.
     private func keepFingerprints(
         of old: NeedleIndex, at checkpoint: Checkpoint, in index: NeedleIndex
     ) throws(NeedleError) {
         // The data file of another replica can have the same offsets, but other append times.
-        guard try Volume.fingerprint(data, record: checkpoint.lastRecord) == checkpoint.fingerprint
-        else { return }
+        guard try checkpoint.hasLastRecord(of: data) else { return }
         var pages = KeyPages(size: NeedleIndex.buildBatch)
         // Damage to the old index must not prevent its replacement.
         while let page = try? pages.next(old.summarizedPage) {
@@ -112,6 +111,7 @@ package struct OfflineReindex {
                 file.entry.summary.map { $0.fingerprint != KeyState.unknownFingerprint } == true
             }
             if !known.isEmpty { try index.storeSummaries(known) }
+            try index.storeChecks(of: page)
         }
     }
 

@@ -25,7 +25,13 @@ extension Recovery {
         try Recovery.forEachReadable(old) { (key, entry) throws(NeedleError) in
             let known = try builder.entry(key)
             if let known, known.offset >= entry.offset {
-                if known.offset == entry.offset, entry.isDeleted, !known.isDeleted {
+                guard known.offset == entry.offset, !known.isDeleted else { return }
+                if entry.isDeleted {
+                    try builder.set(key, entry)
+                } else if known.check.contradicts(entry.check),
+                    // Another replica's record at this offset would match its own metadata CRC.
+                    try builder.data.frame(at: entry.offset)?.hasMetaCRC != true
+                {
                     try builder.set(key, entry)
                 }
                 return

@@ -58,6 +58,16 @@ extension Recovery {
             gaps.reduce(0) { $0 + ($1.upperBound > offset ? UInt64($1.count) : 0) }
         }
 
+        /// The end of the last gap among records that were synced, or `nil` if there is none.
+        var syncedGapEnd: UInt64? {
+            gaps.last { origin.synced.contains($0.lowerBound) }?.upperBound
+        }
+
+        /// The end of the last range that a crash has left torn; 0 if there is none.
+        var tornEnd: UInt64 {
+            unreadable.last { !origin.synced.contains($0.lowerBound) }?.upperBound ?? 0
+        }
+
         mutating func note(_ key: NeedleKey, _ file: DamagedFile) { damagedFiles.add(key, file) }
 
         /// Records a file that is in an index but missing from the data file.
@@ -111,12 +121,14 @@ extension Recovery {
     ///
     /// `old` is an earlier index, which may know more empty files than the `.idx`.
     func walkWholeFile(
-        to length: UInt64, old: NeedleIndex? = nil, into builder: inout IndexBuilder
+        to length: UInt64, old: NeedleIndex? = nil, synced: Range<UInt64> = 0..<0,
+        into builder: inout IndexBuilder
     ) throws(NeedleError) -> Walk {
         let data = builder.data
-        let cursor = RecordCursor(
+        var cursor = RecordCursor(
             data, from: data.firstLocalRecord, to: length,
             emptyFiles: try EmptyFiles(of: data, paths, on: disk, index: old))
+        cursor.synced = synced
         try builder.applyBase()
         return try walk(cursor, into: &builder)
     }
@@ -143,7 +155,11 @@ extension Recovery {
                 walk.unreadable.append(record.offset..<record.end)
                 noteGap(record.offset..<record.end, MetaCRCFault.text, &walk)
             case .damage(let damage):
-                note(damage, isLast: cursor.isAtEnd, isOwn: start.unsynced?.isOwn == true, &walk)
+                // Synced bytes stay in the file, so that no later record takes their offsets.
+                let isSynced = start.synced.contains(damage.range.lowerBound)
+                if isSynced { walk.end = damage.range.upperBound }
+                let isLast = cursor.isAtEnd && !isSynced
+                note(damage, isLast: isLast, isOwn: start.unsynced?.isOwn == true, &walk)
             }
         }
         return walk

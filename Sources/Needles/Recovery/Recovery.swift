@@ -19,6 +19,10 @@ struct Recovery {
     private var isWritable = false
     /// Whether the scanned records could not be made durable.
     private var hasLostSync = false
+    /// What must be synced again before the volume takes changes.
+    private var owedSyncs = OwedSyncs()
+    /// Tells which records were synced; without it, all above the watermark may be torn.
+    var syncedRanges: SyncedRanges?
     /// The generation numbers of the volume's index files (`<volume>.<n>.lmdb`), newest first.
     private var generations: [UInt64]
     /// Whether the volume is known to have no index file, which saves a directory listing.
@@ -49,17 +53,16 @@ struct Recovery {
         syncDataDirectory()
         let file: any DiskFile
         (file, isWritable) = try openData()
-        let data = try DataFile.open(file, of: paths.name, bases: bases)
-        guard data.thin == nil || bases != nil else { throw DataFile.thinRefusal(volume) }
-        let length = try diskCall { () throws(DiskError) in try data.file.length() }
         let info = VolumeInfoFile(reading: paths.info, on: disk)
         offsetWidth = info?.offsetWidth
         // A failed listing must throw rather than look like a volume without indexes.
         if generations.isEmpty, !hasNoIndex { generations = try listIndexes() }
         defer { outdated?.index.close() }
-        if data.version != SuperBlock.currentVersion { try data.checkSuperBlock(length: length) }
+        var data = try dataFile(file)
+        guard data.thin == nil || bases != nil else { throw DataFile.thinRefusal(volume) }
+        let length = try diskCall { () throws(DiskError) in try data.file.length() }
         var state: Volume.State
-        if let found = try stateFromIndex(data, length) {
+        if let found = try stateFromIndex(&data, length) {
             state = found
         } else {
             try data.checkSuperBlock(length: length, index: outdated?.checkpoint)
@@ -68,9 +71,62 @@ struct Recovery {
         // A volume of SeaweedFS stays as it is, with any space that was preallocated for it.
         if state.preparation?.hasForeignIndex != true { file.releaseSpeculativeSpace() }
         apply(info, to: &state)
+        if !data.superBlock.ttl.isNone, !state.counts.isTTLConfirmed {
+            state.counts.isTTLConfirmed = (try? data.confirmsTTL(end: state.end)) == true
+            state.hasUnsavedChange = state.counts.isTTLConfirmed && data.thin == nil
+        }
         state.countDuplicatedBase()
         report.needles = state.counts.files
         return state
+    }
+
+    /// Reads the superblock, and takes it from the newest index if it is provably damaged.
+    private mutating func dataFile(_ file: any DiskFile) throws(NeedleError) -> DataFile {
+        do throws(NeedleError) {
+            let data = try DataFile.open(file, of: paths.name, bases: bases)
+            if data.version != SuperBlock.currentVersion {
+                try data.checkSuperBlock(
+                    length: diskCall { () throws(DiskError) in try file.length() })
+            }
+            return data
+        } catch {
+            guard case .damaged = error, let number = generations.first,
+                let index = try? NeedleIndex.openVerified(volume: volume, path: paths.index(number))
+            else { throw error }
+            defer { index.close() }
+            guard let checkpoint = try? index.checkpoint(),
+                let data = try restoreSuperBlock(of: file, by: checkpoint)
+            else { throw error }
+            return data
+        }
+    }
+
+    /// Returns the data file with the superblock that its index has, if the file's has changed.
+    private mutating func restoreSuperBlock(of file: any DiskFile, by checkpoint: Checkpoint)
+        throws(NeedleError) -> DataFile?
+    {
+        guard let data = try DataFile.restored(file, of: volume, by: checkpoint) else { return nil }
+        report.notes.append("its superblock was damaged, and was restored from the index")
+        // If this fails, the next scrub writes it.
+        if (try? unsafe file.write(data.superBlock.bytes.span.bytes, at: 0)) != nil {
+            try? file.sync()
+        }
+        return data
+    }
+
+    /// Returns the synced range of a data file, and the length to scan, which covers that range.
+    ///
+    /// A shorter file is extended with zeros, which the scan then finds as damage.
+    private func syncedRange(of data: DataFile, _ length: UInt64) -> (Range<UInt64>, UInt64) {
+        guard let range = syncedRanges?.range(of: data, at: paths) else { return (0..<0, length) }
+        guard length < range.upperBound else { return (range, length) }
+        let zero: [UInt8] = [0]
+        try? unsafe data.file.write(zero.span.bytes, at: range.upperBound - 1)
+        return (range, range.upperBound)
+    }
+
+    private func syncedEnd(of data: DataFile) -> UInt64 {
+        syncedRanges?.range(of: data, at: paths)?.upperBound ?? 0
     }
 
     private func listIndexes() throws(NeedleError) -> [UInt64] {
@@ -122,10 +178,10 @@ struct Recovery {
     /// Loads the newest index that matches the data file, and scans the records above the
     /// watermark.
     private mutating func stateFromIndex(
-        _ data: DataFile, _ length: UInt64
+        _ data: inout DataFile, _ length: UInt64
     ) throws(NeedleError) -> Volume.State? {
         for number in generations {
-            guard let (index, checkpoint) = try usableIndex(number, data, length) else { continue }
+            guard let (index, checkpoint) = try usableIndex(number, &data, length) else { continue }
             for other in generations where other != number { paths.removeIndex(other) }
             let generation = Volume.Generation(number: number, data: data, index: index)
             return try scanUnindexed(generation, checkpoint, length)
@@ -139,7 +195,7 @@ struct Recovery {
     /// Throws if the process lacks memory, descriptors or permission, because the index may still
     /// be valid.
     private mutating func usableIndex(
-        _ number: UInt64, _ data: DataFile, _ length: UInt64
+        _ number: UInt64, _ data: inout DataFile, _ length: UInt64
     ) throws(NeedleError) -> (NeedleIndex, Checkpoint)? {
         do throws(NeedleError) {
             let index = try NeedleIndex.openVerified(volume: volume, path: paths.index(number))
@@ -148,10 +204,12 @@ struct Recovery {
                 index.close()
                 return nil
             }
-            let fingerprint = try Volume.fingerprint(data, record: checkpoint.lastRecord)
+            if let known = checkpoint.superBlock, known != data.superBlock, data.thin == nil {
+                data = try restoreSuperBlock(of: data.file, by: checkpoint) ?? data
+            }
             guard checkpoint.revision == data.superBlock.revision,
                 checkpoint.watermark <= length + 8,
-                checkpoint.watermark >= data.baseSize, checkpoint.fingerprint == fingerprint
+                checkpoint.watermark >= data.baseSize, try checkpoint.hasLastRecord(of: data)
             else {
                 report.notes.append("index generation \(number) belongs to a different data file")
                 if outdated == nil, checkpoint.revision == data.superBlock.revision {
@@ -171,16 +229,22 @@ struct Recovery {
 
     /// Reads the records above the watermark.
     private mutating func scanUnindexed(
-        _ generation: Volume.Generation, _ checkpoint: Checkpoint, _ length: UInt64
+        _ generation: Volume.Generation, _ checkpoint: Checkpoint, _ fileLength: UInt64
     ) throws(NeedleError) -> Volume.State {
+        let (synced, length) = syncedRange(of: generation.data, fileLength)
         if isWritable, checkpoint.watermark < length {
             UnwrittenPages.rewrite(in: generation.data, from: checkpoint.watermark)
         }
         var builder = IndexBuilder(
             index: generation.index, data: generation.data, kind: paths.kind, from: checkpoint)
         builder.digest = try? generation.index.volumeDigest()
-        let cursor = try RecordCursor(
+        // The index of a volume that was still empty may have been another volume's.
+        if checkpoint.superBlock != generation.data.superBlock {
+            builder.counts.isTTLConfirmed = false
+        }
+        var cursor = try RecordCursor(
             generation.data, to: length, indexedTo: checkpoint, paths, on: disk)
+        cursor.synced = synced
         let walk = try walk(cursor, into: &builder)
         // Set the damage count instead of adding to it. Every startup finds the same unreadable
         // bytes at the end of the file, until a write truncates them.
@@ -193,6 +257,11 @@ struct Recovery {
             try? generation.index.commit([], noted, volumeDigest: generation.index.volumeDigest())
         }
         builder.counts.damagedBytes += walk.gapBytes()
+        if let end = walk.syncedGapEnd {
+            // The gap may hide an acknowledged change of any earlier file.
+            builder.counts.wasRebuiltOverGap = true
+            builder.counts.gapEnd = end
+        }
         if checkpoint.watermark < length { try makeDurable(generation.data, walk) }
         report.scannedBytes += length - min(checkpoint.watermark, length) - walk.zeros
         var state = Volume.State(
@@ -201,6 +270,7 @@ struct Recovery {
             replication: generation.data.superBlock.replication,
             nextGeneration: generation.number + 1)
         state.recent = builder.pending
+        state.wholeFrom = max(synced.lowerBound, walk.tornEnd)
         for row in builder.blockRows { state.unsavedBlockRows[row.key] = row }
         state.lastRecord = builder.lastRecord
         state.tally = builder.digest.map(DigestTally.init(complete:))
@@ -210,7 +280,9 @@ struct Recovery {
         // export, and does not count as another program's (foreign) file.
         let isSame = checkpoint.isComplete && walk.end == checkpoint.watermark
         prepare(&state, walk, length, isForeign: !isSame)
-        if checkpoint.isDamaged {
+        if walk.syncedGapEnd != nil {
+            state.freezeForDamage(walk.damageSummary)
+        } else if checkpoint.isDamaged {
             state.freezeForDamage(
                 "damage was found when the index was built (\(checkpoint.counts.damagedBytes) bytes)"
             )
@@ -227,8 +299,8 @@ struct Recovery {
             try disk.syncDirectory(paths.directory)
         } catch {
             guard !error.isPermission else { return }
-            fault =
-                "the directory could not be synced at startup (\(error)); restart after checking the disk"
+            owedSyncs.directories = [(disk, paths.directory)]
+            fault = "the directory could not be synced at startup (\(error))"
         }
     }
 
@@ -238,6 +310,7 @@ struct Recovery {
     /// After a process was killed, the scanned records may exist only in the page cache. They must
     /// be durable before they are served or indexed.
     private mutating func makeDurable(_ data: DataFile, _ walk: Walk) throws(NeedleError) {
+        var isWritten = false
         do throws(DiskError) {
             for offset in walk.torn {
                 let zeros = [UInt8](repeating: 0, count: RecordHeader.length)
@@ -248,20 +321,22 @@ struct Recovery {
                 let zeros = [UInt8](repeating: 0, count: RecordHeader.length - 4)
                 try unsafe data.file.write(zeros.span.bytes, at: offset)
             }
+            isWritten = true
             try data.file.sync()
         } catch {
             // A read-only file has no unsynced writes.
             guard !error.isPermission, error.code != DiskError.badDescriptor else { return }
             hasLostSync = true
-            fault =
-                "the data file could not be synced at startup (\(error)); restart after checking the "
-                + "disk"
+            fault = "the data file could not be synced at startup (\(error))"
+            if isWritten {
+                owedSyncs.records = UnwrittenPages.Records(of: data, walk.start..<walk.end)
+            }
         }
     }
 
     /// Builds a new index from SeaweedFS's `.idx` if that is valid, or else from the data file.
     private mutating func rebuilt(
-        _ data: DataFile, _ length: UInt64, _ info: VolumeInfoFile?
+        _ data: DataFile, _ fileLength: UInt64, _ info: VolumeInfoFile?
     ) throws(NeedleError) -> Volume.State {
         let number = (generations.first ?? 0) + 1
         // Open the `.idx` before removing anything, as this can fail for lack of permission or
@@ -281,12 +356,16 @@ struct Recovery {
         var builder = IndexBuilder(index: index, data: data, kind: paths.kind, from: nil)
         var walk: Walk
         var isWholeFile = false
-        if let legacy, let end = try adopt(legacy, data, length, into: &builder) {
+        // An outdated index tells more of what is missing below its watermark.
+        let isCovered = (outdated?.checkpoint.watermark ?? 0) >= syncedEnd(of: data)
+        let (synced, length) = isCovered ? (0..<0, fileLength) : syncedRange(of: data, fileLength)
+        if let legacy, let end = try adopt(legacy, data, fileLength, into: &builder) {
             report.notes.append("index built from \(legacy.rows) rows of .idx")
             let unsynced = RecordCursor.Unsynced(
                 start: end, isOwn: false, lastAppend: builder.counts.lastAppend)
-            walk = try self.walk(
-                RecordCursor(data, from: end, to: length, unsynced: unsynced), into: &builder)
+            var cursor = RecordCursor(data, from: end, to: length, unsynced: unsynced)
+            cursor.synced = synced
+            walk = try self.walk(cursor, into: &builder)
         } else {
             if builder.hasFlushed {
                 // The scan would count the entries from the rejected `.idx` as overwritten files.
@@ -296,7 +375,7 @@ struct Recovery {
             }
             builder = IndexBuilder(index: index, data: data, kind: paths.kind, from: nil)
             if isWritable { UnwrittenPages.rewrite(in: data, from: 0) }
-            walk = try walkWholeFile(to: length, into: &builder)
+            walk = try walkWholeFile(to: length, synced: synced, into: &builder)
             if walk.end == data.baseSize {
                 // A rebase always writes an appendix. Without it, deleted files would come back.
                 walk.gaps.append(walk.end..<walk.end + data.length(size: 0))
@@ -318,6 +397,15 @@ struct Recovery {
             builder.counts.wasRebuiltOverGap =
                 isDamaged || outdated.checkpoint.counts.wasRebuiltOverGap
             builder.counts.gapEnd = outdated.checkpoint.counts.doubtfulEnd
+        }
+        let known = isWholeFile && legacy != nil ? length : outdated?.checkpoint.watermark ?? 0
+        if let end = walk.syncedGapEnd, end > known {
+            isDamaged = true
+            builder.counts.wasRebuiltOverGap = true
+            builder.counts.gapEnd = max(builder.counts.gapEnd, end)
+        }
+        if !data.superBlock.ttl.isNone {
+            builder.counts.isTTLConfirmed = (try? data.confirmsTTL(end: walk.end)) == true
         }
         try makeDurable(data, walk)
         var checkpoint = try builder.checkpoint(at: walk.end)
@@ -405,8 +493,13 @@ struct Recovery {
         {
             state.replication = replication
         }
-        if let fault { state.restrictions[.fault] = .init(reason: fault) }
         state.hasLostSync = hasLostSync
+        state.owedSyncs = owedSyncs
+        if let fault, hasLostSync, owedSyncs.records == nil {
+            state.restrictions[.fault] = .init(reason: "\(fault); restart after checking the disk")
+        } else if let fault {
+            state.refuseChanges(untilUndoneAt: state.end, fault, hasRemains: false)
+        }
         if !isWritable {
             state.restrictions[.unwritable] = .init(
                 reason: "\(paths.data) is not writable for this process")

@@ -10,6 +10,34 @@ enum UnwrittenPages {
     /// The most bytes that are compared, which exceeds what a checkpoint leaves unsynced.
     private static let limit = 2 * Volume.checkpointBytes
 
+    /// Records that only the page cache may have, and the checksum with which they were verified.
+    struct Records: Sendable {
+        private let offsets: Range<UInt64>
+        private let checksum: UInt32
+
+        /// Returns `nil` if the records cannot be read.
+        init?(of data: DataFile, _ scanned: Range<UInt64>) {
+            let end = scanned.upperBound
+            offsets = max(scanned.lowerBound, end - min(end, limit))..<end
+            guard let crc = try? Self.checksum(of: offsets, in: data) else { return nil }
+            checksum = crc
+        }
+
+        /// Writes the records again and syncs them; returns `false` if the cache has lost some.
+        func makeDurable(in data: DataFile) throws(NeedleError) -> Bool {
+            rewrite(in: data, from: offsets.lowerBound)
+            try disk { () throws(DiskError) in try data.file.sync() }
+            data.localFile.dropCleanPages(in: 0..<offsets.upperBound + pieceBytes)
+            return try Self.checksum(of: offsets, in: data) == checksum
+        }
+
+        private static func checksum(of offsets: Range<UInt64>, in data: DataFile)
+            throws(NeedleError) -> UInt32
+        {
+            try data.checksum(at: offsets.lowerBound, length: UInt64(offsets.count))
+        }
+    }
+
     /// Rewrites what differs on the disk from `offset` on; the caller syncs the file afterwards.
     ///
     /// After an error, the cache has what the disk has, so a scan still learns the truth.

@@ -69,6 +69,8 @@ struct RecordCursor: Sendable {
     private var scanner: RecordScanner
     private let volume: Volume?
     let unsynced: Unsynced?
+    /// A range whose records are known to have been synced, so that none of them is torn.
+    var synced: Range<UInt64> = 0..<0
     private let emptyFiles: EmptyFiles
     /// The gap after the damaged record that was returned last.
     private var pendingGap: DamagedRange?
@@ -116,11 +118,18 @@ struct RecordCursor: Sendable {
     var position: UInt64 { scanner.position }
     var isAtEnd: Bool { position >= end }
 
-    private var isUnsynced: Bool { position >= (unsynced?.start ?? .max) }
+    private var isUnsynced: Bool {
+        position >= (unsynced?.start ?? .max) && !synced.contains(position)
+    }
     private var isAtFirstRecord: Bool {
         position == data.firstLocalRecord || position == data.superBlock.firstRecord
     }
     private var expectsMetaCRC: Bool { followsMetaCRC || scanner.rejectsWrongMetaCRCs }
+
+    /// Returns whether weed has written and synced the record at an offset since the last checkpoint.
+    private func isOwnAndSynced(_ offset: UInt64) -> Bool {
+        synced.contains(offset) && unsynced?.isOwn == true
+    }
 
     /// Returns the next record or damaged range and advances past it, or returns `nil` at the end.
     ///
@@ -138,7 +147,11 @@ struct RecordCursor: Sendable {
             // No earlier record shows whether the first ones had metadata CRCs, so they may have
             // had them.
             if isAtFirstRecord { followsMetaCRC = true }
-            return pass(try classify(reason, within: boundaries(position)))
+            var known = try boundaries(position)
+            if known == nil, synced.contains(position) {
+                known = Boundaries(next: synced.upperBound)
+            }
+            return pass(try classify(reason, within: known))
         }
     }
 
@@ -248,7 +261,13 @@ struct RecordCursor: Sendable {
         }
         let isKnown = record.metaCRC != .broken || record.hasZeroPadding
         // No master assigns the key 0, so other padding does not explain that.
-        if expectsMetaCRC || record.header.id == 0, record.fault?.isInMetaCRC == false {
+        if isOwnAndSynced(record.offset), record.metaCRC == .broken,
+            record.fault?.isInMetaCRC != true, data.version == 3
+        {
+            // A short metadata CRC cannot tell which byte has changed, and it may be one of the key.
+            record.doubt = .key
+            record.check = record.check.spoiled
+        } else if expectsMetaCRC || record.header.id == 0, record.fault?.isInMetaCRC == false {
             record.doubt = .key
         } else if !isKnown, brokenRun < Self.longestBrokenRun {
             record.doubt = .metadata

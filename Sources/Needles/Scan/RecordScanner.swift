@@ -29,6 +29,8 @@ struct ScannedRecord {
     var lifetime: Lifetime?
     /// The length of the data; 0 unless the scanner has verified it.
     var dataLength: UInt64 = 0
+    /// The check for the file's index entry.
+    var check = MetadataCheck.unknown
 
     /// The meaning of a broken metadata CRC among records whose padding is known.
     enum Doubt {
@@ -218,7 +220,8 @@ struct RecordScanner {
                 isDelete: header.size == 0 && (footer.metaCRC != .own || footer.isDelete),
                 isTorn: footer.isTorn(header, at: offset, endsWithinFile: offset + length <= end),
                 metaCRC: footer.metaCRC, fault: footer.fault, hasZeroPadding: footer.hasZeroPadding,
-                lifetime: footer.lifetime, dataLength: dataLength))
+                lifetime: footer.lifetime, dataLength: dataLength,
+                check: version == 3 && header.size > 0 ? footer.check : .unknown))
     }
 
     /// Returns whether a record must be skipped as a torn write, and remembers its offset if so.
@@ -267,6 +270,7 @@ struct RecordScanner {
         /// Whether the size covers more than the data and its fields, and no metadata CRC confirms it.
         var hasUnexplainedBytes: Bool
         var lifetime: Lifetime?
+        var check: MetadataCheck
 
         /// Returns whether the record shows signs of a torn write; they are conclusive only if weed
         /// wrote it.
@@ -352,7 +356,8 @@ struct RecordScanner {
             checksum: checksum, time: time, metaCRC: isOwn ? .own : isForeign ? .foreign : .broken,
             isDelete: isDelete, fault: fault, hasZeroPadding: stored.begins(with: 0),
             hasUnexplainedBytes: !isOwn && FieldLayout(fieldBytes)?.length ?? fields < fields,
-            lifetime: Lifetime(fields: fieldBytes, appendedAt: time))
+            lifetime: Lifetime(fields: fieldBytes, appendedAt: time), check: MetadataCheck(crc: crc)
+        )
     }
 
     /// The up to eight bytes that end a record.

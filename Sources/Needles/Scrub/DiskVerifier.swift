@@ -47,14 +47,15 @@ struct DiskVerifier {
         return true
     }
 
-    /// Returns whether a record's metadata matches either a full four-byte metadata CRC
-    /// or the fingerprint in the index.
+    /// Returns whether a record's metadata matches its entry's check, and either a full four-byte
+    /// metadata CRC or the fingerprint in the index.
     private func isConfirmed(
         _ record: ScannedRecord, _ entry: IndexEntry, _ cursor: borrowing RecordCursor
     )
         throws(NeedleError)
         -> Bool
     {
+        if entry.check.contradicts(record.check) { return false }
         if record.metaCRC == .own, Record.padding(size: entry.size, version: data.version) >= 4 {
             return true
         }

@@ -35,6 +35,8 @@ struct ScrubPass {
     private var cursor: RecordCursor
     private var lookup = ScanLookup()
     private var suspects: [Range<UInt64>] = []
+    /// The entries of intact files that have lacked their check, with that check.
+    private var checked: [KeyedEntry] = []
     /// The number of live files verified, or `nil` in a resumed pass.
     private var verifiedFiles: Int?
     private(set) var progress: Progress
@@ -78,6 +80,7 @@ struct ScrubPass {
     mutating func advance(bytes: UInt64) throws(NeedleError) -> Bool {
         do throws(NeedleError) {
             try scan(bytes)
+            volume.storeChecks(exchange(&checked, with: []), of: verifier.data)
             guard cursor.isAtEnd, !isOutdated else { return false }
             try finish()
         } catch {
@@ -109,6 +112,7 @@ struct ScrubPass {
     private mutating func scan(_ bytes: UInt64) throws(NeedleError) {
         let start = cursor.position
         while cursor.position - start < bytes, suspects.count < ScrubPass.batchSize,
+            checked.count < NeedleIndex.buildBatch,
             let step = try cursor.next()
         {
             switch step {
@@ -161,7 +165,13 @@ struct ScrubPass {
         guard entry.size == header.size else { return false }
         guard !entry.isDeleted else { return true }
         verifiedFiles? += 1
-        if try !verifier.verify(record, entry, from: cursor) { findings.add(header.id) }
+        if try !verifier.verify(record, entry, from: cursor) {
+            findings.add(header.id)
+        } else if entry.check == .unknown, record.check != .unknown, record.doubt == nil {
+            var entry = entry
+            entry.check = record.check
+            checked.append((header.id, entry))
+        }
         return true
     }
 

@@ -122,3 +122,19 @@ extension Volume {
         return result
     }
 }
+
+extension Volume {
+    /// Adds the checks that a scrub has computed to the index of `data`; blocks.
+    ///
+    /// The next scrub computes them again, so a full disk or a failure only postpones them.
+    func storeChecks(_ entries: [KeyedEntry], of data: DataFile) {
+        guard !entries.isEmpty, !isLowOnSpace else { return }
+        maintenance.withLock { _ in
+            let generation = state.withLock {
+                $0.isClosed || $0.restrictions.againstReconciling != nil ? nil : $0.generation
+            }
+            guard let generation, generation.data === data else { return }
+            try? generation.index.storeChecks(of: entries.sorted { $0.key < $1.key })
+        }
+    }
+}

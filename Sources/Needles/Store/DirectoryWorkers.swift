@@ -6,6 +6,8 @@ struct DirectoryWorkers: Sendable {
     /// Detects a stalled disk; `nil` if ``StoreConfiguration/stallTimeout`` is not set.
     let monitor: DiskMonitor?
     let disk: any Disk
+    /// `nil` for a directory that is not usable.
+    let syncedRanges: SyncedRanges?
     let committers: WorkerPool
     /// There are two threads that open volumes, so that one index rebuild delays no other volume.
     let openers = WorkerPool(name: "open", upTo: 2)
@@ -28,6 +30,7 @@ struct DirectoryWorkers: Sendable {
         } else {
             disk = configuration.disk
         }
+        syncedRanges = isUsable ? SyncedRanges(in: path, on: disk) : nil
         // A committer may hold the last reference to the files that a compaction has replaced.
         committers = WorkerPool(
             name: "commit", upTo: configuration.commitThreads, defersSlowCloses: true)

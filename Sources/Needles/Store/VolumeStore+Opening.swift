@@ -271,6 +271,7 @@ extension Volume {
             paths: paths, disk: environment.disk, logger: environment.logger, indexes: indexes)
         recovery.hasNoIndex = hasNoIndex
         recovery.bases = environment.bases
+        recovery.syncedRanges = environment.syncedRanges
         var state = try recovery.open()
         // If all records are damaged, an index rebuild finds no last write time. Use the current
         // time, or the volume would never expire.
@@ -334,7 +335,7 @@ extension Volume {
                 paths: paths, environment: environment, diskID: diskID, diskType: diskType,
                 indexes: hasNoIndex ? [] : nil, hasNoIndex: hasNoIndex
             ).0
-            // An empty volume that only a restart would make writable is worse than none.
+            // An empty volume that refuses writes is worse than none.
             guard volume.state.withLock({ $0.restrictions.isFaulted }) else { return volume }
             volume.release()
             for number in paths.indexGenerations() { paths.removeIndex(number) }

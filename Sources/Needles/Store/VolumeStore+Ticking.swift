@@ -19,8 +19,10 @@ extension VolumeStore {
         for number in workers.indices where space.failures[number] == nil {
             let watch = DirectoryWatch(number, of: self)
             let closing = workers[number].closing
+            let ranges = workers[number].syncedRanges
             workers[number].ticker.submit { [table, space, configuration, logger] in
-                VolumeStore.tick(number, table, space, configuration, watch, closing, logger)
+                VolumeStore.tick(
+                    number, table, space, configuration, watch, ranges, closing, logger)
             }
         }
         SystemThread.detach(name: "watch") { [table, monitors, bypass, logger] in
@@ -49,7 +51,8 @@ extension VolumeStore {
     /// Runs one directory's periodic syncs, space checks and checkpoints until the store closes.
     private static func tick(
         _ number: Int, _ table: Table, _ space: DirectorySpace, _ configuration: StoreConfiguration,
-        _ watch: DirectoryWatch?, _ closing: Platform.Semaphore, _ logger: Logger
+        _ watch: DirectoryWatch?, _ ranges: SyncedRanges?, _ closing: Platform.Semaphore,
+        _ logger: Logger
     ) {
         var pause = tickMilliseconds
         if case .interval(let milliseconds) = configuration.sync {
@@ -90,6 +93,7 @@ extension VolumeStore {
             if sinceMeasurement >= spaceMilliseconds {
                 sinceMeasurement = 0
                 guard watch?.tick() != false else { continue }
+                ranges?.sync()
                 space.probeWrites(number, logger: logger)
                 space.measure(number)
                 space.restoreReserve(number)

@@ -306,7 +306,7 @@ public final class VolumeStore: Sendable {
             writesOnCaller: own.monitor == nil || workers.count == 1, offsets: offsets,
             changes: table.state.withLock { $0.slots.changes },
             bases: configuration.bases, baseReaders: baseReaders, readers: own.readers,
-            mapsDataFiles: configuration.mapsDataFiles,
+            mapsDataFiles: configuration.mapsDataFiles, syncedRanges: own.syncedRanges,
             onChange: { [table] in table.changed() },
             now: { [clock] in clock.noting(WallClock.nanoseconds) }, clock: clock)
     }

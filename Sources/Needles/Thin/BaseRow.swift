@@ -9,6 +9,7 @@ struct BaseRow: Equatable {
     static let keyBytes = 4..<12
     private static let manifestFlag: UInt64 = 1 << 63
     private static let emptyFlag: UInt64 = 1 << 62
+    private static let deletedFlag: UInt64 = 1 << 61
 
     var header: RecordHeader
     var offset: UInt64
@@ -17,6 +18,8 @@ struct BaseRow: Equatable {
     var expiry: UInt64 = 0
     var isChunkManifest = false
     var isEmpty = false
+    /// Whether a tombstone follows in the base, so that the row serves only an undelete.
+    var isDeleted = false
 
     /// Creates the row of a record that was damaged before it was encoded.
     ///
@@ -60,9 +63,10 @@ struct BaseRow: Equatable {
             appendTime <= Counts.latestTime
         else { return nil }
         summary = RecordSummary(fingerprint: fingerprint, appendTime: appendTime)
-        expiry = word & (Self.emptyFlag - 1)
+        expiry = word & (Self.deletedFlag - 1)
         isChunkManifest = word & Self.manifestFlag != 0
         isEmpty = word & Self.emptyFlag != 0
+        isDeleted = word & Self.deletedFlag != 0
     }
 
     func write(to buffer: inout ByteBuffer) {
@@ -73,7 +77,8 @@ struct BaseRow: Equatable {
         buffer.writeInteger(summary.fingerprint)
         buffer.writeInteger(summary.appendTime)
         buffer.writeInteger(
-            expiry | (isChunkManifest ? Self.manifestFlag : 0) | (isEmpty ? Self.emptyFlag : 0))
+            expiry | (isChunkManifest ? Self.manifestFlag : 0) | (isEmpty ? Self.emptyFlag : 0)
+                | (isDeleted ? Self.deletedFlag : 0))
     }
 
     var key: NeedleKey { header.id }

@@ -10,7 +10,8 @@ struct RebaseRules: Sendable {
     /// An identical record from after the encoding began keeps its own append time. Otherwise an
     /// older tombstone could win a merge, and a renewed TTL could be lost.
     var keepsRow: @Sendable (BaseRow, IndexEntry?, Encoding) -> Bool = { row, entry, encoding in
-        guard let entry, !entry.isDeleted, let own = entry.summary, !row.isDamaged else {
+        guard let entry, !entry.isDeleted, let own = entry.summary, !row.isDamaged, !row.isDeleted
+        else {
             return false
         }
         return own.fingerprint == row.summary.fingerprint
@@ -23,7 +24,8 @@ struct RebaseRules: Sendable {
 /// The copying phase of a compaction whose source or target is thin.
 ///
 /// A live file that the target's table has points into the base, and other live files are copied.
-/// Every other key of the table gets a tombstone.
+/// Every other key of the table gets a tombstone. Deleted files that are kept stay in the target's
+/// base if it has them, and are copied otherwise.
 final class Rebaser {
     private enum Step {
         /// Copies a live file; the row is the one that it overrides.
@@ -48,6 +50,7 @@ final class Rebaser {
 
     private let volume: Volume
     private let request: RebaseRequest
+    private let young: YoungDeletes?
     private let source: Volume.Generation
     /// Records from this offset on are left to the catch-up rounds.
     private let end: UInt64
@@ -60,14 +63,17 @@ final class Rebaser {
     private var uncheckedBytes: UInt64 = 0
 
     /// Copies the volume as `request` specifies.
-    static func copy(_ volume: Volume, _ request: RebaseRequest) throws(NeedleError)
-        -> CompactionProgress
+    static func copy(
+        _ volume: Volume, _ request: RebaseRequest, keepingDeletesAfter cutoff: UInt64?
+    )
+        throws(NeedleError) -> CompactionProgress
     {
         try volume.prepareFingerprints()
-        return try Rebaser(volume, request).copy()
+        return try Rebaser(volume, request, cutoff).copy()
     }
 
-    private init(_ volume: Volume, _ request: RebaseRequest) throws(NeedleError) {
+    private init(_ volume: Volume, _ request: RebaseRequest, _ cutoff: UInt64?) throws(NeedleError)
+    {
         self.volume = volume
         self.request = request
         let data = volume.state.withLock { $0.generation.data }
@@ -77,6 +83,7 @@ final class Rebaser {
         self.superBlock = superBlock
         target = try Self.target(of: request, superBlock, volume, data)
         (source, end) = volume.state.withLock { ($0.generation, $0.end) }
+        young = cutoff.map { YoungDeletes(after: $0, in: volume) }
         view =
             data.thin.map {
                 DataFile(
@@ -129,7 +136,8 @@ final class Rebaser {
         let progress = CompactionProgress(
             source: source, target: Volume.Generation(number: number, data: data, index: index),
             copier: Compactor.makeCopier(
-                from: source.data, through: view, to: data, index: index, for: volume),
+                from: source.data, through: view, to: data, index: index,
+                keepsDeletes: young != nil, for: volume),
             copied: end)
         progress.rebase = request
         progress.copier.expired = ExpiredFiles()
@@ -157,6 +165,7 @@ final class Rebaser {
             bytes += view.length(size: file.entry.size)
         }
         if steps.count <= Self.batchSize { knownSteps = steps }
+        if target == nil { bytes += young?.bytes ?? 0 }
         volume.environment.space.makeRoom(for: bytes)
         let file = try Compactor.createTargetFile(superBlock, bytes, for: volume)
         guard let (table, base) = target else {
@@ -192,6 +201,9 @@ final class Rebaser {
         }
         try copyLocal(&local, progress, now: now)
         try copyFromBase(&inBase, progress, now: now)
+        try young?.copy(before: end, with: &progress.copier) { () throws(NeedleError) in
+            try request.checkCancellation(of: volume)
+        }
         try progress.copier.flush()
         // Another encoding would hold a damaged file twice again, so that is no garbage to vacuum.
         let garbage = progress.copier.builder.counts.deletedBytes

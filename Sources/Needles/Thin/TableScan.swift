@@ -14,7 +14,9 @@ struct TableScan {
     /// A repair must reproduce a table exactly, so all rules by which tables were stored stay available.
     enum Rules: CaseIterable {
         case current
-        /// Unknown padding counts as damage, and there are no rows for damaged records that
+        /// There are no rows for deleted files.
+        case withoutDeleted
+        /// Unknown padding counts as damage too, and there are no rows for damaged records that
         /// follow damage without a valid metadata CRC.
         case strictPadding
     }
@@ -118,11 +120,22 @@ struct TableScan {
     private mutating func flush() throws(NeedleError) {
         let sorter = sorter
         let changes = pending
+        let baseSize = rules == .current ? header.encoding.baseSize : nil
         try sorter.attempt { () throws(LMDBError) in
             try sorter.environment.write { transaction throws(LMDBError) in
                 try transaction.reading.withCursor(in: sorter.entries) { cursor throws(LMDBError) in
                     var bytes = ByteBuffer()
-                    for (key, row) in changes {
+                    for (key, new) in changes {
+                        var row = new
+                        if row == nil, let baseSize,
+                            let stored = try transaction.reading.value(
+                                for: key, in: sorter.entries),
+                            let old = BaseRow(ByteBuffer(bytes: stored), at: 0, baseSize: baseSize),
+                            !old.isDamaged
+                        {
+                            row = old
+                            row?.isDeleted = true
+                        }
                         guard let row else {
                             try transaction.delete(key, in: sorter.entries)
                             continue

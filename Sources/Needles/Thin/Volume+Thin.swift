@@ -11,6 +11,8 @@ package struct RebaseRequest: Sendable {
     package var table: ReceivedTable?
     /// Whether files that the current base cannot supply are recorded as lost.
     package var acceptsLoss = false
+    /// The Unix second after which deleted files are kept; `nil` keeps none.
+    package var undoCutoff: UInt64?
     package var isCancelled: @Sendable () -> Bool = { false }
     /// Whether this is the plain compaction of a thin replica.
     var isCompaction = false
@@ -111,7 +113,9 @@ extension Volume {
         try request.checkCancellation(of: self)
         discardCompaction()
         return try delayingClose { () throws(NeedleError) in
-            PreparedRebase(volume: self, progress: try compactor.prepare(request, for: self))
+            let progress = try compactor.prepare(
+                request, keepingDeletesAfter: request.undoCutoff, for: self)
+            return PreparedRebase(volume: self, progress: progress)
         }
     }
 

@@ -119,7 +119,7 @@ extension Volume {
 
     /// Returns whether the volume's TTL has elapsed between `appendTime` (ns) and `time`.
     func isPastVolumeTTL(appendTime: UInt64, at time: TrustedTime) -> Bool {
-        let ttl = state.withLock { $0.generation.data.superBlock.ttl }
+        let ttl = confirmedTTL
         return !ttl.isNone && appendTime > 0
             && time.seconds > time.latest(appendTime / 1_000_000_000) + ttl.seconds
     }

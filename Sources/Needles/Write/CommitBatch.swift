@@ -204,12 +204,13 @@ struct CommitBatch: ~Copyable {
         clock = kept ?? volume.environment.now()
         let now = kept ?? nextTime(clock)
         let offset = position
-        let size: UInt32
-        let time: UInt64
-        switch write.content.body {
-        case .bytes: (size, time) = try stage(write, offset, now)
-        case .spool(let spool): (size, time) = try append(write, spool, offset, now)
-        }
+        let record =
+            switch write.content.body {
+            case .bytes: try stage(write, offset, now)
+            case .spool(let spool): try append(write, spool, offset, now)
+            }
+        let size = record.size
+        let time = record.time
         if size > BlockRow.wholeFileBytes { saveBlockRow(of: write, size: size, time: time) }
         assert(kept != nil || time > counts.lastAppend, "append times increase")
         assert(position == offset + data.length(size: size), "a record is as long as its size says")
@@ -226,7 +227,8 @@ struct CommitBatch: ~Copyable {
                 checksum: write.checksum, volumeTTL: data.superBlock.ttl, version: data.version,
                 second: clock / 1_000_000_000)
         }
-        let needle = Staged(entry: IndexEntry(offset: offset, size: size), cookie: write.cookie)
+        let entry = IndexEntry(offset: offset, size: size, check: record.check)
+        let needle = Staged(entry: entry, cookie: write.cookie)
         set(write.key, needle, replacing: old, fingerprint, time: time)
         return size
     }
@@ -243,14 +245,14 @@ struct CommitBatch: ~Copyable {
         do throws(NeedleError) {
             guard try existing(put.key, forWriting: true) == nil else { return false }
             clock = volume.environment.now()
-            let (size, _, time) = try Record.encode(
+            let record = try Record.encode(
                 (put.key, put.cookie), content, checksum: put.checksum, version: data.version,
                 volumeTTL: .none, now: nextTime(clock), clock: clock, at: offset, into: &buffer)
-            let length = data.length(size: size)
+            let length = data.length(size: record.size)
             try checkRoom(offset, length)
-            count(put.key, nil, offset, length, isDelete: false, time)
-            counts.ages.add(put.key, nil, bytes: length, appendedAt: time)
-            let entry = IndexEntry(offset: offset, size: size)
+            count(put.key, nil, offset, length, isDelete: false, record.time)
+            counts.ages.add(put.key, nil, bytes: length, appendedAt: record.time)
+            let entry = IndexEntry(offset: offset, size: record.size, check: record.check)
             staged.set(put.key, Staged(entry: entry, cookie: put.cookie))
             return true
         } catch {
@@ -278,37 +280,36 @@ struct CommitBatch: ~Copyable {
     }
 
     /// Encodes the record of an in-memory body into the buffer.
-    /// - Returns: the record's size field and append time.
     private mutating func stage(
         _ write: Operation.Write, _ offset: UInt64, _ now: UInt64
-    ) throws(NeedleError) -> (size: UInt32, time: UInt64) {
+    ) throws(NeedleError) -> Record.Encoded {
         let before = buffer.writerIndex
         let length = write.content.body.length
         let isCopied = length < volume.environment.gatheredBytes
         // The 256 extra bytes are an estimate for the record's header and metadata.
         buffer.reserveCapacity(minimumWritableBytes: (isCopied ? Int(length) : 0) + 256)
-        let (size, headLength, time) = try Record.encode(
+        let encoded = try Record.encode(
             (write.key, write.cookie), write.content, checksum: write.checksum,
             version: data.version, volumeTTL: data.superBlock.ttl, now: now, clock: clock,
             at: offset, hasData: isCopied, into: &buffer)
         do throws(NeedleError) {
-            try checkRoom(offset, data.length(size: size))
+            try checkRoom(offset, data.length(size: encoded.size))
         } catch {
             buffer.moveWriterIndex(to: before)
             throw error
         }
         if expires(write) {
             let lifetime = Lifetime(
-                ending: buffer, size: size, dataLength: length, version: data.version,
-                appendedAt: time)
+                ending: buffer, size: encoded.size, dataLength: length, version: data.version,
+                appendedAt: encoded.time)
             lifetimes.append((offset, lifetime))
         }
         if !isCopied, case .bytes(let bytes) = write.content.body {
-            bodies.append((before + headLength, bytes))
+            bodies.append((before + encoded.headLength, bytes))
             bodyBytes += bytes.readableBytes
             isUncached = isUncached || write.isUncached
         }
-        return (size, time)
+        return encoded
     }
 
     /// Returns whether the file has a TTL, either its own or that of the volume.
@@ -415,7 +416,8 @@ struct CommitBatch: ~Copyable {
         count(key, live, offset, length, isDelete: true, now)
         guard let live else { return }
         deletedBytes += data.length(size: live.size) + length
-        let entry = IndexEntry(offset: live.offset, size: live.size, isDeleted: true)
+        let entry = IndexEntry(
+            offset: live.offset, size: live.size, isDeleted: true, check: live.check)
         // A deleted file has fingerprint 0.
         set(key, Staged(entry: entry, cookie: cookie), replacing: live, 0, time: now)
     }
@@ -454,17 +456,16 @@ struct CommitBatch: ~Copyable {
     }
 
     /// Flushes the buffer, then writes a record whose data is in a spool.
-    ///
-    /// - Returns: the record's size field and append time.
     private mutating func append(
         _ write: Operation.Write, _ spool: Spool, _ offset: UInt64, _ now: UInt64
-    ) throws(NeedleError) -> (size: UInt32, time: UInt64) {
+    ) throws(NeedleError) -> Record.Encoded {
         var record = ByteBuffer()
-        let (size, headLength, time) = try Record.encode(
+        let encoded = try Record.encode(
             (write.key, write.cookie), write.content, checksum: write.checksum,
             version: data.version, volumeTTL: data.superBlock.ttl, now: now, clock: clock,
             at: offset, into: &record)
-        let length = data.length(size: size)
+        let headLength = encoded.headLength
+        let length = data.length(size: encoded.size)
         try checkRoom(offset, length)
         flush()
         if let failure { throw failure }
@@ -482,11 +483,11 @@ struct CommitBatch: ~Copyable {
         }
         if expires(write) {
             let lifetime = Lifetime(
-                ending: record, size: size, dataLength: spool.length, version: data.version,
-                appendedAt: time)
+                ending: record, size: encoded.size, dataLength: spool.length, version: data.version,
+                appendedAt: encoded.time)
             lifetimes.append((offset, lifetime))
         }
-        return (size, time)
+        return encoded
     }
 
     private func copy(_ spool: Spool, to offset: UInt64, syncFollows: Bool) throws(DiskError) {
@@ -584,6 +585,7 @@ struct CommitBatch: ~Copyable {
                 try volume.environment.syncTimes.measure { () throws(DiskError) in
                     try data.file.sync()
                 }
+                volume.noteSynced(data, through: position)
             } catch {
                 // A second sync cannot save the batch, because the kernel may have dropped its pages.
                 fail(error, isInSync: true)
@@ -625,7 +627,6 @@ struct CommitBatch: ~Copyable {
                 staged.forEach { if !$1.entry.isDeleted { state.removedRuns?.exclude($0) } }
             }
             let isDamageChanged = state.updateDamage(after: staged, lost: lost)
-            state.end = end
             state.lastRecord = lastRecord
             let before = state.counts
             state.counts = counts
@@ -635,8 +636,10 @@ struct CommitBatch: ~Copyable {
             state.counts.gapEnd = before.gapEnd
             if deletedBytes > 0 {
                 // An append time can lie in the future, so the log takes the clock's.
-                state.deleteLog.add(bytes: deletedBytes, at: clock / 1_000_000_000, size: end)
+                state.deleteLog.add(
+                    bytes: deletedBytes, at: clock / 1_000_000_000, size: end, offset: state.end)
             }
+            state.end = end
             if let historyMark { state.historyMark = historyMark }
             state.isDirty = state.isDirty || isDirty
             // Do not overwrite a tally that was reset concurrently.

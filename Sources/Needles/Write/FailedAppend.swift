@@ -6,7 +6,8 @@ import Platform
 ///
 /// After a failed sync, Linux keeps the unwritten pages in its cache and calls them clean, so a
 /// second sync would succeed without writing them. The volume therefore never reopens or syncs its
-/// way out of the fault. It cuts the remains off, and continues from the last durable record.
+/// way out of the fault. It cuts the remains off, and continues from the last durable record. A
+/// failed sync at a file switch or an opening is retried in the same way; see ``OwedSyncs``.
 struct FailedAppend: Sendable {
     /// The longest pause between two attempts, in seconds.
     ///
@@ -19,30 +20,29 @@ struct FailedAppend: Sendable {
     let offset: UInt64
     /// Whether the volume still refuses changes because of it.
     private(set) var isPending = true
+    /// Whether the append may have left bytes after ``offset``.
+    let hasRemains: Bool
     private var pause = 1
     private var secondsLeft = 1
     private var isQueued = false
 
     /// Notes a failure; the pause doubles if no append has succeeded since the `earlier` one.
-    init(at offset: UInt64, after earlier: FailedAppend?) {
+    init(at offset: UInt64, after earlier: FailedAppend?, hasRemains: Bool = true) {
         self.offset = offset
+        self.hasRemains = hasRemains || (earlier?.isPending == true && earlier?.hasRemains == true)
         guard let earlier, earlier.offset == offset else { return }
         pause = min(2 * earlier.pause, Self.longestPause)
         secondsLeft = pause
     }
 
     /// Makes a volume refuse changes until the append at `offset` has been undone.
-    static func record(at offset: UInt64, in volume: Volume, _ cause: String) {
-        let reason = "\(cause); it takes changes again when the disk does"
-        let isNew = volume.state.withLock { state in
-            guard !state.restrictions.isFaulted || state.failedAppend?.isPending == true else {
-                return false
-            }
-            state.failedAppend = FailedAppend(at: offset, after: state.failedAppend)
-            defer { state.restrictions[.fault] = .init(reason: reason) }
-            return !state.restrictions.isFaulted
+    static func record(
+        at offset: UInt64, in volume: Volume, _ cause: String, hasRemains: Bool = true
+    ) {
+        let reason = volume.state.withLock {
+            $0.refuseChanges(untilUndoneAt: offset, cause, hasRemains: hasRemains)
         }
-        guard isNew else { return }
+        guard let reason else { return }
         volume.environment.logger.error("volume \(volume.id) is now read only: \(reason)")
         volume.environment.onChange()
     }
@@ -97,24 +97,27 @@ struct FailedAppend: Sendable {
     }
 
     private static func undo(in volume: Volume) {
-        let (data, end, isPending) = volume.state.withLock { state in
+        let (data, end, failed) = volume.state.withLock { state in
             let isOwn = !state.isClosed && state.successor == nil
-            return (
-                state.generation.data, state.end, isOwn && state.failedAppend?.isPending == true
-            )
+            return (state.generation.data, state.end, isOwn ? state.failedAppend : nil)
         }
-        guard isPending, !volume.committer.isClosed else { return }
+        guard let failed, failed.isPending, !volume.committer.isClosed else { return }
         // On a full copy-on-write file system, even the rewrite needs space.
         volume.environment.space.makeRoom(for: 0)
+        do throws(NeedleError) {
+            try OwedSyncs.settle(in: volume)
+        } catch {
+            return record(at: end, in: volume, "fsync failed (\(error))", hasRemains: false)
+        }
         do throws(Failure) {
-            try cut(data, to: end, rewritesLastBlock: true)
+            if failed.hasRemains { try cut(data, to: end, rewritesLastBlock: true) }
         } catch {
             return volume.noteFailure(error, ofAppendAt: end)
         }
         do throws(NeedleError) {
             try volume.rewriteLostReplicaFile()
         } catch {
-            return record(at: end, in: volume, "writing failed (\(error))")
+            return record(at: end, in: volume, "writing failed (\(error))", hasRemains: false)
         }
         let isLifted = volume.state.withLock { state in
             guard state.failedAppend?.isPending == true else { return false }
@@ -138,5 +141,19 @@ extension Volume {
         }
         let call = failure.isInSync ? "fsync" : "writing"
         FailedAppend.record(at: offset, in: self, "\(call) failed (\(failure.error))")
+    }
+}
+
+extension Volume.State {
+    /// Refuses changes until a ``FailedAppend`` is undone, and returns the reason if that is new.
+    @discardableResult
+    mutating func refuseChanges(untilUndoneAt offset: UInt64, _ cause: String, hasRemains: Bool)
+        -> String?
+    {
+        guard !restrictions.isFaulted || failedAppend?.isPending == true else { return nil }
+        let reason = "\(cause); it takes changes again when the disk does"
+        failedAppend = FailedAppend(at: offset, after: failedAppend, hasRemains: hasRemains)
+        defer { restrictions[.fault] = .init(reason: reason) }
+        return restrictions.isFaulted ? nil : reason
     }
 }

@@ -158,16 +158,17 @@ extension Volume {
                 Record.encodeDelete(
                     key: key, cookie: old.cookie, version: data.version, now: now, into: &buffer)
             } else {
-                let (size, _, time) = try Record.encode(
+                let record = try Record.encode(
                     (key, old.cookie), NeedleContent(body: .bytes(ByteBuffer())), checksum: 0,
                     version: data.version, volumeTTL: .none, now: now, at: offset, into: &buffer
                 )
-                var new = IndexEntry(offset: offset, size: size)
+                var new = IndexEntry(offset: offset, size: record.size, check: record.check)
                 if tally != nil {
                     let empty = FingerprintInput(
                         key: key, cookie: old.cookie, length: 0, checksum: 0)
                     new.summary = RecordSummary(
-                        fingerprint: empty.bareFingerprint, appendTime: data.version == 3 ? time : 0
+                        fingerprint: empty.bareFingerprint,
+                        appendTime: data.version == 3 ? record.time : 0
                     )
                     tally?.replace(key, (try? summarizedEntry(key)) ?? entry, with: new)
                 }

@@ -111,11 +111,16 @@ package struct RemoteVolumeServer: Sendable {
 
     /// Writes a compacted copy of a volume, while the volume keeps serving requests.
     package func vacuumCompact(
-        _ id: VolumeID, progress: @escaping @Sendable (UInt64) -> Void = { _ in }
+        _ id: VolumeID, undoCutoff: UInt64? = nil,
+        progress: @escaping @Sendable (UInt64) -> Void = { _ in }
     ) async throws(PeerError) {
         try await channels.call(address, timeout: Self.compactionTimeout) {
             try await $0.serverStreaming(
-                Methods.vacuumVolumeCompact, .with { $0.volumeID = id }
+                Methods.vacuumVolumeCompact,
+                .with {
+                    $0.volumeID = id
+                    $0.undoCutoff = undoCutoff ?? 0
+                }
             ) {
                 // The compaction is complete when the stream ends.
                 for try await response in $0 where response.processedBytes > 0 {

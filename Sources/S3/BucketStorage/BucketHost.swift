@@ -212,11 +212,10 @@ package final class BucketHost: Sendable {
         do throws(BucketError) {
             try change.judge(await submit(change, volume))
         } catch {
+            guard error.kind == .full else { throw error }
             // A change that a restarted primary has held can end at a fence, which is no full disk.
-            guard error.kind == .full, let reason = replicas.site.obeyed.refusal() else {
-                throw error
-            }
-            throw BucketError(.standby, reason)
+            if let reason = replicas.site.obeyed.refusal() { throw BucketError(.standby, reason) }
+            throw volume.awaitsDisk ? BucketError(.unavailable, "\(error)") : error
         }
     }
 

@@ -8,10 +8,13 @@ package struct DeleteLog: Sendable, Hashable {
         /// The Unix second of the group's last delete.
         package var second: UInt64
         package var bytes: UInt64
+        /// An offset in the data file before which the group has no delete; heartbeats omit it.
+        package var offset: UInt64
 
-        package init(second: UInt64, bytes: UInt64) {
+        package init(second: UInt64, bytes: UInt64, offset: UInt64 = 0) {
             self.second = second
             self.bytes = bytes
+            self.offset = offset
         }
     }
 
@@ -25,12 +28,17 @@ package struct DeleteLog: Sendable, Hashable {
     private static let numberLimit: UInt64 = 1 << 52
 
     package private(set) var groups: [Group]
+    /// The Unix second through which an automatic job has made the deletes final, or 0.
+    package var finalThrough: UInt64 = 0
 
-    package init(_ groups: [Group] = []) { self.groups = groups }
+    package init(_ groups: [Group] = [], finalThrough: UInt64 = 0) {
+        self.groups = groups
+        self.finalThrough = min(finalThrough, Self.numberLimit)
+    }
 
     /// Notes that files of `bytes` were deleted from a replica of `size` bytes.
-    package mutating func add(bytes: UInt64, at second: UInt64, size: UInt64) {
-        let group = Group(second: second, bytes: bytes)
+    package mutating func add(bytes: UInt64, at second: UInt64, size: UInt64, offset: UInt64 = 0) {
+        let group = Group(second: second, bytes: bytes, offset: offset)
         let limit = size / Self.resolution
         if let last = groups.last, last.bytes < limit { return extendLast(by: group) }
         // The groups from when the replica was smaller may fit into one by now.
@@ -49,7 +57,8 @@ package struct DeleteLog: Sendable, Hashable {
     private mutating func extendLast(by group: Group) {
         let last = groups[groups.count - 1]
         groups[groups.count - 1] = Group(
-            second: max(last.second, group.second), bytes: last.bytes + group.bytes)
+            second: max(last.second, group.second), bytes: last.bytes + group.bytes,
+            offset: last.offset)
     }
 
     /// The bytes of all groups.
@@ -57,19 +66,25 @@ package struct DeleteLog: Sendable, Hashable {
 
     /// Returns the deletes that are less than `seconds` old in the Unix second `now`.
     package func within(_ seconds: UInt64, of now: UInt64) -> DeleteLog {
-        DeleteLog(groups.filter { $0.second + seconds > now })
+        DeleteLog(groups.filter { $0.second + seconds > now }, finalThrough: finalThrough)
     }
+
+    /// Returns the deletes from after a Unix second.
+    package func after(_ second: UInt64) -> DeleteLog { within(0, of: second) }
 
     /// Returns the log with each time replaced by the result of `date`.
     package func redated(_ date: (UInt64) -> UInt64) -> DeleteLog {
-        DeleteLog(groups.map { Group(second: date($0.second), bytes: $0.bytes) })
+        DeleteLog(
+            groups.map { Group(second: date($0.second), bytes: $0.bytes, offset: $0.offset) },
+            finalThrough: finalThrough)
     }
 
     /// The form in indexes and heartbeats: the second and the bytes of each group.
     package var numbers: [UInt64] { groups.flatMap { [$0.second, $0.bytes] } }
 
     /// Decodes ``numbers``, and cuts whatever exceeds the limits.
-    package init(numbers: [UInt64]) {
+    package init(numbers: [UInt64], finalThrough: UInt64 = 0) {
+        self.finalThrough = min(finalThrough, Self.numberLimit)
         groups = (0..<numbers.count / 2).suffix(Self.groupLimit).map {
             Group(
                 second: min(numbers[2 * $0], Self.numberLimit),

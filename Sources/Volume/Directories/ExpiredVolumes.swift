@@ -40,7 +40,8 @@ final class ExpiredVolumes: Sendable {
         let due = deletions.withLock { deletions in
             for id in feed.take() {
                 deletions.set(
-                    id, to: store.volume(id)?.info.expiry?.deletionTime(plain))
+                    id, to: store.volume(id).flatMap { $0.expiry(by: $0.info) }?.deletionTime(plain)
+                )
             }
             return deletions.due(at: now.seconds)
         }
@@ -48,7 +49,9 @@ final class ExpiredVolumes: Sendable {
             guard let open = store.volume(id) else { continue }
             let volume = open.info
             let queues = directories[open]
-            guard volume.expiry?.isDeletable(now) == true, queues.stall == nil else { continue }
+            guard open.expiry(by: volume)?.isDeletable(now) == true, queues.stall == nil else {
+                continue
+            }
             await unlessStalled([queues]) {
                 await self.deleteExpired(volume, on: queues.admin, now: now.seconds)
             }

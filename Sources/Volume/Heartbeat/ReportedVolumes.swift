@@ -65,7 +65,7 @@ struct ReportedVolumes {
                 damaged.insert(id)
             }
             let info = volume.info
-            if info.expiry?.isOver(now) == true {
+            if volume.expiry(by: info)?.isOver(now) == true {
                 absences[id] = .expired
                 expired[id] = volume.directory
             } else if var status = host.status(of: volume) {
@@ -91,7 +91,7 @@ struct ReportedVolumes {
         entry.info.maxKey = key ?? 0
         replicas[info.id] = entry
         let times: [UInt64?] = [
-            info.expiry?.time(updatedAt), volume.nextExpiry(after: updatedAt),
+            volume.expiry(by: info)?.time(updatedAt), volume.nextExpiry(after: updatedAt),
             status.isScrubOverdue ? nil : volume.scrubDeadline,
             key == nil || status.hints > 0 ? 0 : nil,
         ]

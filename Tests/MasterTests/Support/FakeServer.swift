@@ -119,7 +119,7 @@ final class FakeServer: VolumeServerPeer {
         case .countUniqueFiles(let comparison):
             result.files = try await countUniqueFiles(comparison)
         case .measureGarbage(let id): result.garbage = state.withLock { $0.garbage[id] ?? 0 }
-        case .compact(let id): try await vacuumCompact(id)
+        case .compact(let id, _): try await vacuumCompact(id)
         case .commitCompaction(let id):
             // As in SeaweedFS, no heartbeat follows.
             state.withLock { state in

@@ -103,8 +103,15 @@ import Testing
                 as [UInt8])
         let checkpoint = ByteBuffer(bytes: [1, 2, 3] as [UInt8])
         let log = DeleteLog([.init(second: 1_800_000_000, bytes: 4096)])
-        #expect(log.row(for: checkpoint) == fixture)
-        #expect(DeleteLog(row: fixture, for: checkpoint) == log)
-        #expect(DeleteLog(row: fixture, for: ByteBuffer()) == nil)
+        #expect(log.rows(for: checkpoint).times == fixture)
+        #expect(DeleteLog(row: fixture, places: ByteBuffer(), for: checkpoint) == log)
+        #expect(DeleteLog(row: fixture, places: ByteBuffer(), for: ByteBuffer()) == nil)
+        var places = ByteBuffer()
+        places.writeMultipleIntegers(UInt64(1_700_000_000), UInt64(808))
+        places.writeInteger(crc([1, 2, 3] + Array(places.readableBytesView)))
+        let placed = DeleteLog(
+            [.init(second: 1_800_000_000, bytes: 4096, offset: 808)], finalThrough: 1_700_000_000)
+        #expect(placed.rows(for: checkpoint).places == places)
+        #expect(DeleteLog(row: fixture, places: places, for: checkpoint) == placed)
     }
 }

@@ -35,17 +35,17 @@ import Testing
             content.name = "n"
             content.pairs = pairs
             var record = ByteBuffer()
-            let (size, _, appended) = try Record.encode(
+            let encoded = try Record.encode(
                 (NeedleKey(index + 1), cookie(index)), content,
                 checksum: crc(bytes), version: 3, volumeTTL: .none,
                 now: time + 1, at: UInt64(offset), into: &record)
-            #expect(appended > time && appended < time + 100)
-            time = appended
+            #expect(encoded.time > time && encoded.time < time + 100)
+            time = encoded.time
             var left = Array(record.readableBytesView)
             let last =
                 (offset + left.count - 1) / MetaCRCTests.sector * MetaCRCTests.sector - offset
             tear(&left, last)
-            if Record.padding(size: size, version: 3) < 4 { places.append(UInt64(offset)) }
+            if Record.padding(size: encoded.size, version: 3) < 4 { places.append(UInt64(offset)) }
             file += left
         }
         try bench.scratch.write("1.dat", file)

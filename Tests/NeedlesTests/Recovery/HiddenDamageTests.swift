@@ -90,7 +90,7 @@ import Testing
     }
 
     @Test(arguments: [(0, 2, true), (0, 1, true), (0, 2, false), (7, 64, false)])
-    func aDamagedSuperblockFailsTheVolumeAndKeepsItsIndex(
+    func aDamagedSuperblockIsRestoredFromTheIndexOrFailsTheVolume(
         _ place: Int, _ value: Int, hasIndex: Bool
     ) throws {
         let (bench, _, _) = try make(isKilled: false)
@@ -102,7 +102,12 @@ import Testing
             // then only the index can tell
             if value == 1 { $0[30] ^= 1 }
         }
-        #expect(throws: NeedleError.self) { try bench.open() }
+        if hasIndex {
+            try bench.open().volume.close()
+            #expect(try bench.scratch.bytes("1.dat").prefix(8) == bytes.prefix(8))
+        } else {
+            #expect(throws: NeedleError.self) { try bench.open() }
+        }
         #expect(bench.indexFile == index)
         try bench.scratch.write("1.dat", bytes)
         let (volume, _) = try bench.open()

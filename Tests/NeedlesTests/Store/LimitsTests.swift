@@ -44,7 +44,7 @@ import Testing
                 try volume.put(1, pattern(1, 100))
                 try volume.checkpoint()
             }
-            #expect(try openFiles(in: scratch.path) == expected.sorted())
+            #expect(try openFiles(in: scratch.path) == expected.sorted() + [SyncedRanges.fileName])
             store.close()
         }
         // threads of the first store may hold its files for a moment

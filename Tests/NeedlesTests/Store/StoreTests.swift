@@ -76,6 +76,7 @@ import Testing
             store.close()
         }
         try scratch.edit("2.dat") { $0[0] = 9 }
+        try PosixDisk().remove(scratch.file("2.1.lmdb"))
         try scratch.write("3.dat", [3, 0, 0])
         let store = try VolumeStore(configuration([scratch]), logger: quiet)
         #expect(store.volumes.map(\.id) == [1, 4])

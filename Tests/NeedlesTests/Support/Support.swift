@@ -71,6 +71,8 @@ final class Bench {
     var bypass: CacheBypass?
     var bases: BaseProvider?
     var trustedClock: TrustedClock?
+    /// Whether each opening reads and keeps the directory's synced ranges, as a store's does.
+    var tracksSyncs = false
     /// What the clock says; `nil` for the real one.
     let clock: (@Sendable () -> UInt64)?
     private let committers = WorkerPool(name: "commit", count: 2)
@@ -105,6 +107,7 @@ final class Bench {
             disk: disk, sync: sync, committers: committers, maintainers: maintainers,
             logger: quiet, compactionBytesPerSecond: bytesPerSecond, maintenance: maintenance,
             bypass: bypass, bases: bases,
+            syncedRanges: tracksSyncs ? SyncedRanges(in: scratch.path, on: disk) { _ in 1 } : nil,
             onChange: {}, now: clock ?? { WallClock.nanoseconds }, clock: trustedClock)
     }
 

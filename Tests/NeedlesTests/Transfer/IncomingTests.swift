@@ -98,7 +98,7 @@ import Testing
             #expect(line.contains("serving \(new.path)/pics_2.dat"))
             #expect(line.contains("\(old.path)/pics_2.dat"))
         }
-        try new.edit("pics_2.dat") { $0[0] = 9 }
+        try new.edit("pics_2.dat") { $0 = [3, 0, 0] }
         try run(both) { store in
             #expect(store.volume(2) == nil)
             #expect(store.failedVolumes[2]?.contains("cannot determine which is newer") == true)

@@ -328,7 +328,7 @@ import Testing
         again.close()
     }
 
-    @Test func aSwitchThatIsNotDurableTakesNoMoreWrites() throws {
+    @Test func aSwitchThatIsNotDurableTakesNoWritesUntilItIs() throws {
         let (disk, bench, volume) = try make()
         try volume.drop(20)
         try volume.compact()
@@ -340,6 +340,10 @@ import Testing
         for key in NeedleKey(1)...19 { #expect(try volume.get(key) == pattern(key, 100)) }
         #expect(
             bench.paths.indexGenerations().count == 2, "either file may be there after a power cut")
+        FailedAppend.tick(volume)
+        try volume.exclusively {}
+        try volume.put(51, [1])
+        #expect(bench.paths.indexGenerations().count == 1)
         volume.close()
         let (again, _) = try bench.open()
         for key in NeedleKey(1)...19 { #expect(try again.get(key) == pattern(key, 100)) }

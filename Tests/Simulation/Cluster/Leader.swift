@@ -397,7 +397,7 @@ extension ServerOperation {
         case .shards(let operation): operation.volume
         case .countUniqueFiles(let comparison): comparison.volume.id
         case .copy(let id, _, _, _), .delete(let id, _), .configure(let id, _),
-            .measureGarbage(let id), .compact(let id),
+            .measureGarbage(let id), .compact(let id, _),
             .commitCompaction(let id), .discardCompaction(let id):
             id
         }

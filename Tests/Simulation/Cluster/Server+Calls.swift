@@ -128,9 +128,9 @@ extension Server {
             return CallResult(
                 garbage: world.plantedInfo(of: volume).reclaimableShare(
                     on: volume.base, hasDamage: volume.damagedFileCount > 0))
-        case .compact(let id):
+        case .compact(let id, let cutoff):
             try volume(id).discardCompaction()
-            try volume(id).compact()
+            try volume(id).compact(keepingDeletesAfter: cutoff)
         case .commitCompaction(let id):
             try volume(id).commitCompaction()
             world.coverage.count("compactions")

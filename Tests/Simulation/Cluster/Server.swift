@@ -59,12 +59,10 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
 
     var name: String { machine.address.host }
     var openVolumes: [Volume] { volumes.values.sorted { $0.id < $1.id } }
-    /// Whether a volume has a fault that is no failed append, such as a failed sync of acknowledged changes.
+    /// Whether a failed sync may have dropped changes that were acknowledged, which no retry undoes.
     var asksForRestart: Bool {
         volumes.values.contains { volume in
-            volume.state.withLock {
-                $0.restrictions.isFaulted && $0.failedAppend?.isPending != true
-            }
+            volume.state.withLock { $0.hasLostSync && $0.failedAppend?.isPending != true }
         }
     }
 

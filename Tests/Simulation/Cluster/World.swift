@@ -204,6 +204,7 @@ final class World: @unchecked Sendable {
         if hasOnlyCrashes { settings.repairDelay = .seconds(900) }
         settings.balanceInterval = chance(15) ? .seconds(15) : nil
         settings.vacuumInterval = chance(25) ? .seconds(12) : nil
+        settings.vacuumDelay = seed % 4 < 2 ? nil : .seconds(20)
         if seed / 2 % 4 == 2 { settings.eagerSweepLimit = 0 }
         beginUpkeep()
         let hasSecondCenter = plant == nil && chance(hasErasure ? 15 : 35)

@@ -34,6 +34,8 @@ struct Coverage: CustomStringConvertible {
     var rebuilds = 0
     var fullDisks = 0
     var failedSyncs = 0
+    var failedSwitches = 0
+    var keptDeletes = 0
     var killsInOperation = 0
     var rottenNeedles = 0
     var survivedUnacknowledged = 0
@@ -81,6 +83,8 @@ struct Coverage: CustomStringConvertible {
         rebuilds += other.rebuilds
         fullDisks += other.fullDisks
         failedSyncs += other.failedSyncs
+        failedSwitches += other.failedSwitches
+        keptDeletes += other.keptDeletes
         killsInOperation += other.killsInOperation
         rottenNeedles += other.rottenNeedles
         survivedUnacknowledged += other.survivedUnacknowledged

@@ -33,6 +33,7 @@ import Testing
                 let world = World(
                     seed: seed, mutant: mutant, checksDigest: checksDigest, isDirect: seed % 2 == 0)
                 if rebases { world.bases = MemoryBases() }
+                world.isLikeServer = !seed.isMultiple(of: 3)
                 world.usesLibrary = usesLibrary || mutant?.libraryPhase != nil
                 do {
                     try world.run()

@@ -118,6 +118,7 @@ extension World {
         if let bases, !volume.isIncomplete, chance(15) { return try rebase(volume, bases) }
         if checksDigest, chance(30) { return try digestStep(volume) }
         if usesLibrary, chance(60) { return try libraryStep(volume) }
+        if isLikeServer, chance(20) { volume.environment.syncedRanges?.sync() }
         switch pick(0...99) {
         case 0..<72: try batch()
         case 72..<82:
@@ -159,7 +160,9 @@ extension World {
 
     private func compaction() throws {
         guard let volume = open else { throw Violation("no volume") }
-        try inPhase(.compaction) { try volume.compact() }
+        let keeps = isLikeServer && chance(50)
+        let cutoff: UInt64? = keeps && mutant != .cutoffIgnored ? 1 : nil
+        try inPhase(.compaction) { try volume.compact(keepingDeletesAfter: cutoff) }
         for _ in 0..<pick(0...3) { try batch() }
         if checksDigest, chance(50) { try digestStep(volume) }
         if chance(15) {
@@ -167,11 +170,55 @@ extension World {
             coverage.compactionsDiscarded += 1
             return
         }
-        try inPhase(.switching) { try volume.commitCompaction() }
+        let deleted = keeps ? deletedFiles(in: volume) : [:]
+        if isLikeServer, chance(25) {
+            try failSwitch(of: volume)
+        } else {
+            try inPhase(.switching) { try volume.commitCompaction() }
+        }
         coverage.compactions += 1
         damageIsKnown = false
         oracle.settleAll()
         try checkEverything(afterCut: false)
+        try check(deleted, areIn: volume)
+    }
+
+    /// The directory cannot be synced at the switch, and later can.
+    private func failSwitch(of volume: Volume) throws {
+        disk.state.withLock { $0.failNextDirectorySync = EIO }
+        defer { disk.state.withLock { $0.failNextDirectorySync = nil } }
+        if (try? inPhase(.switching) { try volume.commitCompaction() }) != nil {
+            throw Violation("a switch has succeeded without its sync")
+        }
+        guard disk.isCut || volume.info.isReadOnly else {
+            throw Violation("a volume takes changes although its switch is not durable")
+        }
+        during(.healing) { for _ in 0..<10 where !disk.isCut { FailedAppend.tick(volume) } }
+        if disk.isCut { throw DiskError(call: "switch", path: "", code: ENXIO) }
+        guard !volume.info.isReadOnly else {
+            throw Violation("the volume stays read-only after a failed switch")
+        }
+        coverage.failedSwitches += 1
+    }
+
+    /// Returns the files that an undelete could bring back.
+    private func deletedFiles(in volume: Volume) -> [NeedleKey: Observed] {
+        var files: [NeedleKey: Observed] = [:]
+        for key in oracle.names where oracle.visible(key) == nil {
+            files[key] = try? volume.read(
+                key, cookie: World.cookie(key), includeDeleted: true, acceptsOutdated: true)?
+                .observed()
+        }
+        return files
+    }
+
+    private func check(_ deleted: [NeedleKey: Observed], areIn volume: Volume) throws {
+        let kept = deletedFiles(in: volume)
+        if disk.isCut { throw DiskError(call: "read", path: "", code: ENXIO) }
+        for (key, file) in deleted where kept[key] != file {
+            throw Violation("needle \(key) can no longer be undeleted")
+        }
+        coverage.keptDeletes += deleted.count
     }
 
     /// Moves the volume onto a new base, any earlier one, or none, between batches.
@@ -181,12 +228,16 @@ extension World {
         for _ in 0..<pick(0...2) { try batch() }
         tell("rebase to \(target?.id ?? 0)")
         var prepared: PreparedRebase?
-        try inPhase(.compaction) { prepared = try volume.prepareRebase(RebaseRequest(to: target)) }
+        var request = RebaseRequest(to: target)
+        request.undoCutoff = isLikeServer && chance(50) ? 1 : nil
+        try inPhase(.compaction) { prepared = try volume.prepareRebase(request) }
         for _ in 0..<pick(0...2) { try batch() }
+        let deleted = request.undoCutoff == nil ? [:] : deletedFiles(in: volume)
         try inPhase(.switching) { try prepared?.commit() }
         coverage.compactions += 1
         oracle.settleAll()
         try checkEverything(afterCut: false)
+        try check(deleted, areIn: volume)
     }
 
     /// The disk refuses a sync, and perhaps the rollback too.

@@ -20,6 +20,10 @@ enum Mutant: String, CaseIterable, Sendable {
     case switchWithoutSync
     /// The rename at the end of a compaction is not made durable.
     case switchWithoutDirectorySync
+    /// A failed sync of that rename is given up, and changes go on.
+    case switchNotSyncedAgain
+    /// A compaction drops the deleted files that it was to keep.
+    case cutoffIgnored
     /// A tail is cut at the first damage, although whole needles follow.
     case cutAtFirstDamage
     /// A tail is cut below the last whole needle.
@@ -45,7 +49,7 @@ enum Mutant: String, CaseIterable, Sendable {
 
 /// What is going on when the disk is called.
 enum Phase: Sendable {
-    case idle, batch, deletes, checkpoint, compaction, switching, recovery
+    case idle, batch, deletes, checkpoint, compaction, switching, recovery, healing
     case libraryBatch, conditionalPut, streamedPut, librarySync
 }
 
@@ -69,6 +73,8 @@ final class World {
     var bases: MemoryBases?
     /// Whether some steps are calls of the embedded library.
     var usesLibrary = false
+    /// Whether synced ranges are recorded, compactions may keep deleted files, and switches may fail.
+    var isLikeServer = false
     var generator: SeededGenerator
     var disk = SimulatedDisk()
     var oracle = Oracle()
@@ -136,6 +142,8 @@ final class World {
             // short, so that runs of a few writes begin it, outgrow it and end on it
             preallocation: Preallocation.Policy(bytes: 8 << 10, groupsBefore: 2),
             gatheredBytes: 600, bases: bases?.provider, pieceBytes: World.pieceBytes,
+            syncedRanges: isLikeServer
+                ? SyncedRanges(in: World.directory, on: disk) { _ in 1 } : nil,
             onChange: {},
             now: {
                 clock.change { $0 += 1_000_003 }
@@ -188,6 +196,10 @@ final class World {
             disk.lie.withLock {
                 $0 = { kind, _ in kind == .syncDirectory && phase.value == .switching }
             }
+        case .switchNotSyncedAgain:
+            disk.lie.withLock {
+                $0 = { kind, _ in kind == .syncDirectory && phase.value == .healing }
+            }
         case .cutTooLow:
             disk.lie.withLock { $0 = { kind, path in kind == .truncateFurther } }
         case .noSyncAtOpen:
@@ -197,7 +209,7 @@ final class World {
         case .batchNotSynced, .conditionalPutNotSynced, .streamNotSynced, .explicitSyncSkipped:
             let faulty = mutant?.libraryPhase
             disk.lie.withLock { $0 = { kind, _ in kind == .sync && phase.value == faulty } }
-        case .cutAtFirstDamage, nil: break
+        case .cutAtFirstDamage, .cutoffIgnored, nil: break
         }
         let from = indexDirectory
         let to = "\(root)/index-\(indexNumber + 1)"

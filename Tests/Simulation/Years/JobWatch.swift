@@ -15,21 +15,26 @@ final class JobWatch {
 
     func report(_ new: Violation) { violation = violation ?? new }
 
-    /// Returns the violation that a job commits if it drops its volume's deleted files.
-    static func objection(to job: Job, in cluster: ModelCluster) -> Violation? {
-        guard let volume = cluster.volumes[job.volume] else { return nil }
-        let recent = volume.share(deletedAfter: cluster.now - day)
-        let isCause = job.kind == .vacuum && recent > 0 && volume.garbageShare - recent < 0.299
-        guard recent > 0.167 || isCause else { return nil }
+    /// Returns the violation that a job commits if it drops the files that were deleted before `cutoff`.
+    static func objection(
+        to job: Job, keepingDeletesAfter cutoff: UInt64?, in cluster: ModelCluster
+    )
+        -> Violation?
+    {
+        guard let volume = cluster.volumes[job.volume], !job.makesDeletesFinal else { return nil }
+        let young = volume.files(deletedAfter: cluster.now - day)
+        let lost = young - min(young, volume.files(deletedAfter: cutoff))
+        guard lost > 0 else { return nil }
         let disks = cluster.disks.filter { disk in
             disk.replicas[volume.id] != nil || disk.shards.keys.contains { $0.volume == volume.id }
         }
         let lacksSlots = cluster.disks.contains { $0.freeSlots == 0 && !$0.isLow }
-        guard !lacksSlots, !disks.contains(where: \.isShortOfSpace) else { return nil }
+        let matters = volume.garbageShare > 0.09
+        guard !matters || (!lacksSlots && !disks.contains(where: \.lacksRoom)) else { return nil }
         return Violation(
             invariant: .undo,
-            text: "the \(job.kind) of volume \(volume.id) has dropped the \(Int(recent * 100)) % "
-                + "of it that were deleted within a day")
+            text: "the \(job.kind) of volume \(volume.id) has dropped \(lost) files that were "
+                + "deleted within a day\n\(cluster.summary)")
     }
 
     /// Accepts the present state of the disks, which uploads have caused.

@@ -14,7 +14,9 @@ final class ModelJob {
     let job: Job
     private unowned let cluster: ModelCluster
     private var steps: [Step]
-    /// Why the job must not drop deleted files, as judged when it began.
+    /// The Unix second after which the servers keep deleted files.
+    private let cutoff: UInt64?
+    /// Why the job must not drop the others, as judged when it began.
     private let objection: Violation?
     private var written: Encoding?
     /// The space that the current step has taken for its copies, before it switches to them.
@@ -28,7 +30,8 @@ final class ModelJob {
         self.cluster = cluster
         steps = job.steps
         hasClaimed = !job.claims.isEmpty
-        objection = JobWatch.objection(to: job, in: cluster)
+        cutoff = cluster.plant == .deletesUndated ? nil : job.undoCutoff
+        objection = JobWatch.objection(to: job, keepingDeletesAfter: cutoff, in: cluster)
     }
 
     private var id: VolumeID { job.volume }
@@ -247,14 +250,15 @@ final class ModelJob {
         guard copies.isEmpty, let volume, !members.isEmpty else {
             releaseCopies()
             if let objection { cluster.watch.report(objection) }
-            for member in members { member.rewrite(onto: base) }
+            for member in members { member.rewrite(onto: base, keepingDeletesAfter: cutoff) }
             return true
         }
         let perFile =
             ModelReplica.indexBytes + (base == nil ? volume.users.fileSize : ModelReplica.rowBytes)
         for member in members {
             let isIdle = base == nil && !member.isThin && member.records == volume.liveFiles
-            let bytes = isIdle ? 0 : volume.liveFiles * perFile
+            let files = volume.liveFiles + volume.files(deletedAfter: cutoff)
+            let bytes = isIdle ? 0 : files * perFile
             guard member.disk.space.free >= bytes else {
                 throw StepError(.failed, "\(member.disk.name) has no room to rewrite a replica")
             }

@@ -49,6 +49,9 @@ final class ModelDisk {
         return space.isNearlyFull || used > 4 * space.usable
     }
 
+    /// Whether that share is above 90 %, or nearly no space is left.
+    var lacksRoom: Bool { space.isNearlyFull || hardware.size - space.free > 9 * space.usable }
+
     var takenSlots: Int {
         let namesCount = server.plant == .namesTakeSlots
         return replicas.values.count { !$0.isThin && (namesCount || !$0.volume.holdsNames) }
@@ -163,6 +166,7 @@ final class ModelServer {
             server: ServerIdentity(id: url, url: url, directories: Set(names), disks: names))
         heartbeat.level = .current
         heartbeat.server.hasObjectStore = true
+        heartbeat.server.networkID = ""
         for disk in disks { addSpace(of: disk, to: &heartbeat) }
         let ids = isFull ? disks.flatMap(\.replicas.keys) : Array(changed)
         var listed: [VolumeInfo] = []

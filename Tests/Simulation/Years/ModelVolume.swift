@@ -39,8 +39,23 @@ final class ModelVolume {
 
     /// Returns the share of the volume that was deleted after the Unix second `time`.
     func share(deletedAfter time: UInt64) -> Double {
-        let files = deletes.reduce(0) { $0 + ($1.time > time ? $1.files : 0) }
-        return Double(files * (users.fileSize + ModelReplica.tombstoneBytes)) / Double(max(1, size))
+        Double(files(deletedAfter: time) * (users.fileSize + ModelReplica.tombstoneBytes))
+            / Double(max(1, size))
+    }
+
+    func files(deletedAfter time: UInt64?) -> UInt64 {
+        deletes.reduce(0) { $0 + ($1.time > (time ?? .max) ? $1.files : 0) }
+    }
+
+    /// Forgets the deletes through `cutoff`, and returns the log of the others.
+    func dropDeletes(through cutoff: UInt64?, size: UInt64) -> DeleteLog {
+        deletes.removeAll { $0.time <= (cutoff ?? .max) }
+        var log = DeleteLog(finalThrough: cutoff ?? 0)
+        for cohort in deletes {
+            let bytes = cohort.files * (users.fileSize + ModelReplica.tombstoneBytes)
+            log.add(bytes: bytes, at: cohort.time, size: size)
+        }
+        return log
     }
 
     /// The share of the volume that a vacuum would drop.
@@ -159,13 +174,14 @@ final class ModelReplica {
         disk.noteChange()
     }
 
-    /// Drops the garbage, and switches to `base` if that is given.
-    func rewrite(onto base: Encoding?) {
+    /// Drops the garbage from before `cutoff`, and switches to `base` if that is given.
+    func rewrite(onto base: Encoding?, keepingDeletesAfter cutoff: UInt64?) {
         change { _ in
-            formerSize = volume.liveFiles == 0 ? 0 : max(formerSize, size)
-            records = volume.liveFiles
-            tombstones = 0
-            deleteLog = DeleteLog()
+            let kept = min(tombstones, volume.files(deletedAfter: cutoff))
+            formerSize = volume.liveFiles + kept == 0 ? 0 : max(formerSize, size)
+            records = volume.liveFiles + kept
+            tombstones = kept
+            deleteLog = volume.dropDeletes(through: cutoff, size: size)
             expired = 0
             status.base = base
             revision &+= 1

@@ -32,13 +32,65 @@ import Testing
         expectRewriteAfterADay(of: volume, in: site)
     }
 
-    @Test func garbageThatComesOfAgeDoesNotMakeALaterMassDeleteFinal() throws {
+    @Test(arguments: [0.001, 0.5]) func aVacuumForOldGarbageKeepsALaterDelete(_ share: Double)
+        throws
+    {
         let site = try ModelSite(Self.servers)
         let volume = try site.upload(2000)
         site.delete(0.4, in: volume)
+        let live = volume.liveFiles
         site.wait(day - 3600)
-        site.delete(0.5, in: volume)
-        expectRewriteAfterADay(of: volume, in: site)
+        site.delete(share, in: volume)
+        site.wait(7200)
+        #expect(volume.replicas[0].records == live && volume.liveFiles < live)
+        #expect(site.cluster.master.leader?.scheduler.findings.shortenedUndo.isEmpty == true)
+    }
+
+    @Test(arguments: [CollectionRule.Field.encodeAfter, .tierAfter])
+    func aStepKeepsASmallDelete(_ step: CollectionRule.Field) throws {
+        let site = try ModelSite(Self.servers, rule: [step: "2d", .shards: "4+2"])
+        let volume = try site.upload(2000)
+        site.wait(2 * day - 60)
+        site.delete(0.01, in: volume)
+        site.wait(3600)
+        #expect(volume.replicas.allSatisfy { $0.isThin && $0.records == 2000 })
+    }
+
+    @Test func steadyOverwritesTakeBoundedSpace() throws {
+        let site = try ModelSite(Self.servers)
+        let volume = try site.upload(1000)
+        for _ in 0..<20 * 24 {
+            volume.add(100, now: site.cluster.now)
+            site.delete(100 / Double(volume.liveFiles), in: volume)
+            site.wait(3600)
+            #expect(volume.replicas[0].records < (1000 + 24 * 100) * 100 / 65)
+        }
+        #expect(site.cluster.watch.violation == nil && volume.replicas[0].tombstones >= 23 * 100)
+    }
+
+    @Test(arguments: [85, 97] as [UInt64]) func onlyALackOfRoomShortensTheDayOldestFirst(
+        percent: UInt64
+    )
+        throws
+    {
+        let site = try ModelSite([[("", 400)]])
+        let disk = site.cluster.disks[0]
+        while disk.space.usable > disk.capacity / 100 * (100 - percent) { try site.upload(1000) }
+        let volumes = site.cluster.sortedVolumes.sorted { $0.size > $1.size }
+        // The first delete is too small to matter, and those before the last make enough room.
+        site.delete(0.002, in: volumes[0])
+        for volume in volumes[1...4] {
+            site.cluster.pass(60)
+            site.delete(0.9, in: volume)
+        }
+        site.wait(60)
+        let isShort = percent > 90
+        #expect(volumes[0].replicas[0].revision == 0 && volumes[4].replicas[0].revision == 0)
+        #expect((volumes[1].replicas[0].tombstones == 0) == isShort && !disk.lacksRoom)
+        site.cluster.elect()
+        site.wait(60)
+        let noted = site.cluster.master.leader?.scheduler.findings.shortenedUndo[volumes[1].id]
+        #expect((noted != nil) == isShort)
     }
 
     @Test(arguments: [CollectionRule.Field.encodeAfter, .tierAfter], [false, true])

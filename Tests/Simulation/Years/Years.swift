@@ -15,7 +15,7 @@ enum Plant: CaseIterable {
     case noFallbacks
     /// Servers keep no room to vacuum encoded volumes.
     case reserveForReplicasOnly
-    /// Servers do not report when files were deleted.
+    /// Servers do not know when files were deleted, and so keep none.
     case deletesUndated
     /// Servers give all deletes the time of the last, so steady deletes never grow old.
     case oneDateForAllDeletes
@@ -53,10 +53,11 @@ struct Violation: Error, CustomStringConvertible {
         case closing
         /// A volume is tiered soon after its rule's age, however full the disks are.
         case tiering
-        /// Unless space is short, the deletes of the last day cause no vacuum, and no job drops them
-        /// if they are a sixth of their volume.
+        /// No automatic job drops a file that was deleted within a day, unless room is lacking and
+        /// the gain matters.
         case undo
-        /// A volume with enough older garbage is vacuumed, in spite of steady deletes and elections.
+        /// A volume with enough older garbage is vacuumed, in spite of steady overwrites, deletes and
+        /// elections, so that its size stays bounded.
         case reclaiming
         /// No automatic job takes a disk to a level at which status complains, except to restore
         /// protection.
@@ -79,7 +80,7 @@ final class Years {
     /// The share of the usable space, and of a quota, below which no upload may be refused.
     private static let roomShare = 0.7
     private static let quotaShare = 0.85
-    /// The share of recent deletes below which no job may wait: a sixth, less the error of the log.
+    /// The share of recent deletes below which no new base may wait: a sixth, less the error of the log.
     private static let steadyShare = 1.0 / 6 - 1.0 / 64
 
     let scenario: Scenario
@@ -273,7 +274,8 @@ final class Years {
             && volume.settings.ttl.isNone
         {
             let recent = recentShare(of: volume)
-            guard recent < Self.steadyShare, volume.garbageShare - recent > 0.3 + 1.0 / 64,
+            guard recent < Self.steadyShare || !volume.replicas[0].isThin,
+                volume.garbageShare - recent > 0.3 + 1.0 / 64,
                 volume.replicas[0].status.base?.kind != .objects,
                 cluster.master.leader?.scheduler.states[volume.id]?.errors[.vacuum] == nil
             else { continue }
@@ -390,14 +392,17 @@ final class Years {
 
     /// Uploads until the cluster is full.
     ///
-    /// The last fifth of a disk lasts for a round of the vacuum, which frees the recent deletes.
+    /// The leader notices within seconds that a disk lacks room, and then frees the recent deletes.
     private func fill() throws(Violation) {
         var filling = 0
         while try upload(4 << 10, for: Self.filler, otherwise: .room) {
             let map = cluster.master.topology
             let count = map.connectedServers.flatMap { DiskFill.all(on: $0, diskType: "", map) }
                 .count(where: \.isFilling)
-            if count > exchange(&filling, with: count) { cluster.settle() }
+            let isShort =
+                DiskFill.isAnyShort(in: map)
+                && cluster.volumes.values.contains { $0.garbageShare > 0.1 }
+            if count > exchange(&filling, with: count) || isShort { cluster.settle() }
         }
     }
 

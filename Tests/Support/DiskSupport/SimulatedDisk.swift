@@ -54,6 +54,9 @@ final class SimulatedDisk: Disk {
         var lastOperation = ""
         var failNextWrite: CInt?
         var failNextSync: CInt?
+        var failNextDirectorySync: CInt?
+        /// The number of changes at a failed sync of the directory, which only another change makes dirty.
+        var changesAtFailure: Int?
         /// The outage that begins with the failure of ``failNextSync``.
         var outageAfterFailedSync: Outage?
         /// No file can grow.
@@ -199,7 +202,13 @@ final class SimulatedDisk: Disk {
     func syncDirectory(_ path: String) throws(DiskError) {
         if try begin("syncDirectory", path) { throw strike("syncDirectory", path) }
         if lies(.syncDirectory, path) { return }
+        if let code = state.withLock({ $0.failNextDirectorySync.take() }) {
+            state.withLock { $0.changesAtFailure = $0.changes.count }
+            throw DiskError(call: "syncDirectory", path: path, code: code)
+        }
         state.withLock { state in
+            guard state.changesAtFailure != state.changes.count else { return }
+            state.changesAtFailure = nil
             state.durableNames = state.names
             state.changes = []
         }

@@ -198,7 +198,7 @@ def tiered(cluster, _, files):
 
 
 def pauses(cluster, tools, files):
-    cluster.start(3, flags=["-vacuumIntervalSeconds=1"])
+    cluster.start(3, flags=["-vacuumIntervalSeconds=1", "-vacuumDelaySeconds=0"])
     cluster.run("volume grow -collection=kept")
     shell = tools.open_shell()
     print("lock\nvolume.vacuum.disable", file=shell.stdin, flush=True)

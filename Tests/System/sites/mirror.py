@@ -395,7 +395,7 @@ def clocks(lab, files):
 def expiry(lab, files):
     a, b, short = lab.a, lab.b, Files(lab.a, files.random)
     b.shift_clocks(-20)
-    a.start(1, flags=["-vacuumIntervalSeconds=5", "-garbageThreshold=0.05"]), b.start(3)
+    a.start(1, flags=["-vacuumIntervalSeconds=5", "-vacuumDelaySeconds=0", "-garbageThreshold=0.05"]), b.start(3)
     a.run("collection set short -ttl=1m -yes")
     b.run("collection set short -replication=001 -ttl=1d -quota=1KB -yes")
     b.run("collection set pics -replication=001 -encodeAfter=1m -shards=2+1 -yes")

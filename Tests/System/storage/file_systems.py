@@ -30,7 +30,7 @@ DISK_BYTES = 320 << 20
 FORMATS = {"ext4": ["mkfs.ext4", "-q", "-m0"], "xfs": ["mkfs.xfs", "-q"], "btrfs": ["mkfs.btrfs", "-q", "--mixed"]}
 # The default floor depends on the largest volume, and thus on timing. This share is fixed, and has room for a vacuum.
 FLOOR = 0.15
-FLAGS = ["-master.volumeSizeLimitMB=20", "-master.vacuumIntervalSeconds=2", "-volume.preStopSeconds=0"]
+FLAGS = ["-master.volumeSizeLimitMB=20", "-master.vacuumIntervalSeconds=2", "-master.vacuumDelaySeconds=0", "-volume.preStopSeconds=0"]
 # A disk counts as full once uploads have been refused for this long.
 FULL_SECONDS = 4
 WAIT_SECONDS = 120

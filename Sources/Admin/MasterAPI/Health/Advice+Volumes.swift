@@ -27,7 +27,8 @@ extension Advice {
             uniqueFiles, uncompared,
             orphans, shards.unlisted, shards.converting, shards.encoding, stale, marked,
             scrubOverdue, compatibility, shards.unconverted(nil), displacedRecords, savedRecords,
-            shards.postponedWork, heldVacuums, protection.givenUpHosts, protection.readsOnly,
+            shards.postponedWork, heldVacuums, shortenedUndo, protection.givenUpHosts,
+            protection.readsOnly,
         ]
         return unreadable.compactMap(\.self) + buckets.filter { $0.effect == .unreadable }
             + (atRisk + others).compactMap(\.self) + buckets.filter { $0.effect != .unreadable }
@@ -394,6 +395,27 @@ extension Advice {
                 "The wait ends by itself, at the latest after a week, or when space is short. A vacuum "
                 + "that you request still runs, but you may then have to decide about the deleted files."
         )
+    }
+
+    private var shortenedUndo: HealthIssue? {
+        let found = view.scheduler.findings.shortenedUndo.filter {
+            (only == nil || only == $0.key)
+                && view.scheduler.settings.isWithinDelay($0.value, view.conditions)
+        }
+        guard let latest = found.values.max() else { return nil }
+        func reach(_ second: UInt64) -> String {
+            Quantity.time(max(0, Int64(clamping: view.conditions.wallSeconds) - Int64(second) - 1))
+        }
+        return HealthIssue(
+            .note,
+            "Undo reaches back only \(reach(latest)) in " + Quantity.count(found.count, "volume"),
+            reasons: Advice.reasons(
+                found.map {
+                    ($0.key, "only the deletes of the last \(reach($0.value)) can be undone")
+                }),
+            remedy:
+                "Uploads needed the room of the oldest deleted data. To keep it for the whole of "
+                + "-vacuumDelaySeconds, add a disk, or raise -max if slots are lacking.")
     }
 
     private var marked: HealthIssue? {

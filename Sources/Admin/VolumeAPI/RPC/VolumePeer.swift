@@ -55,10 +55,12 @@ struct VolumePeer: Sendable {
     }
 
     /// Writes a compacted copy of a volume, which keeps serving meanwhile.
-    func vacuumCompact(_ id: VolumeID) async throws(PeerError) {
+    func vacuumCompact(_ id: VolumeID, undoCutoff: UInt64? = nil) async throws(PeerError) {
         try await run(for: id) { store in
             let volume = try volume(id, store)
-            try service.instruments.compactions.measure { try volume.compact() }
+            try service.instruments.compactions.measure {
+                try volume.compact(keepingDeletesAfter: undoCutoff)
+            }
         }
     }
 

@@ -32,7 +32,8 @@ extension VolumeRPCService {
         try await VolumeRPCService.withKeepalive(response) {
             .with { $0.processedBytes = Int64(volume?.processedBytes { $0.rewrite } ?? 0) }
         } while: {
-            try await peer.vacuumCompact(id)
+            try await peer.vacuumCompact(
+                id, undoCutoff: request.undoCutoff > 0 ? request.undoCutoff : nil)
         }
         try await response.write(.with { $0.processedBytes = Int64(clamping: size) })
     }

@@ -194,17 +194,10 @@ struct MasterFlags {
         vacuumIntervalSeconds = flags.value(
             prefix + "vacuumIntervalSeconds", default: 840,
             "Interval in seconds between vacuum checks; 0 disables them.")
-        let delay: Int? = flags.optional(
-            prefix + "vacuumDelaySeconds",
-            """
-            Seconds for which automatic vacuums, encodes and tiering wait after a mass delete, so \
-            that it can be undone. Default: \(MasterConfiguration.usualVacuumDelaySeconds), or 0 \
-            if the vacuum interval is set.
-            """)
-        // An operator who has chosen an interval expects the space back within it.
-        let hasInterval = flags.isSet(prefix + "vacuumIntervalSeconds")
-        vacuumDelaySeconds =
-            delay ?? (hasInterval ? 0 : MasterConfiguration.usualVacuumDelaySeconds)
+        vacuumDelaySeconds = flags.value(
+            prefix + "vacuumDelaySeconds", default: MasterConfiguration.usualVacuumDelaySeconds,
+            "Seconds for which automatic vacuums, encodes and tiering keep what was deleted, so that "
+                + "it can be brought back.")
         requiresAllReplicas = flags.isOn(
             prefix + "requireAllReplicas",
             "Refuse uploads that would get two of three replicas until a server returns.")

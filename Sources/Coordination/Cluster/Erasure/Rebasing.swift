@@ -31,6 +31,7 @@ struct Rebasing {
             let status = member.status, !set.isProvisional
         else { throw StepError(.stale, "the members of volume \(set.id) have changed") }
         var rebase = Rebase(to: nil, acceptsLoss: acceptsLoss)
+        rebase.undoCutoff = job.job.undoCutoff
         if let target {
             guard member.base?.id != target else { return }
             let base = try BaseRun(job).ready(target, in: set)

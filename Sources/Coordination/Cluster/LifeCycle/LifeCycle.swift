@@ -207,7 +207,8 @@ struct LifeCycle<Map: ClusterMap> {
     /// Returns why a step waits for its deleted files, or for the repairs of other volumes.
     private func reasonToYield(of step: DueStep) -> String? {
         // A move takes the deleted files along, and the source of a copy keeps its own.
-        if step.kind != .migrate, !completesCopy, let hold = UndoWindow(set, planner).hold {
+        if step.kind != .migrate, !completesCopy, let hold = UndoWindow(set, planner).holdOfNewBase
+        {
             return hold.reason
         }
         return step.kind == .encode && doEncodesWait

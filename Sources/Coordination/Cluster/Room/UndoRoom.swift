@@ -1,6 +1,6 @@
 import Model
 
-/// Estimates how many bytes of new files fit before a disk fills so far that its deletes become final.
+/// Estimates how many bytes of new files fit before a disk fills so far that its deletes may soon become final.
 package struct UndoRoom {
     /// The bytes that fit at all.
     package let usable: UInt64

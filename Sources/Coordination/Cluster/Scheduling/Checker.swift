@@ -30,7 +30,7 @@ struct Checker<Map: ClusterMap> {
             hasUnreadableBase: hasUnreadableBase,
             isEncodePostponed: running == nil
                 && LifeCycle(planner: planner, set: self.set).isEncodePostponed,
-            vacuumHold: vacuumHold)
+            vacuumHold: vacuumHold, finalThrough: finalThrough)
     }
 
     private var vacuumHold: RewriteHold? {
@@ -38,8 +38,15 @@ struct Checker<Map: ClusterMap> {
         guard needed.hasLateReplica || needed.isStandbyBehind,
             self.set.members.contains(where: { $0.info.deletedByteCount > 0 })
         else { return nil }
-        let hold = UndoWindow(self.set, planner).hold
-        return hold == .massDelete ? nil : hold
+        return UndoWindow(self.set, planner).hold
+    }
+
+    /// The Unix second through which a lack of room has made recent deletes final, if it has.
+    private var finalThrough: UInt64? {
+        let second = self.set.members.reduce(0) {
+            max($0, $1.status?.history.deletes.finalThrough ?? 0)
+        }
+        return planner.scheduler.settings.isWithinDelay(second, planner.conditions) ? second : nil
     }
 
     /// Whether no member can read the files that are in shards or objects.

@@ -222,6 +222,8 @@ package struct Job: Sendable {
     var followsRule = false
     /// Whether a vacuum has found enough garbage and started compacting.
     var isCompacting = false
+    /// The Unix second after which the job keeps deleted files; `nil` if it keeps none.
+    var undoCutoff: UInt64?
     var load = Load.light
     /// The servers whose concurrency limits the job counts against.
     var servers: [ServerKey] = []
@@ -235,6 +237,15 @@ package struct Job: Sendable {
     var busyAt: Int?
     /// Whether the job has started, and its next part waits for room within the limits of `load`.
     var awaitsSlot = false
+
+    /// Whether an operator has asked for a rewrite, which then drops all garbage.
+    var makesDeletesFinal: Bool {
+        switch request {
+        case .vacuum(_, let isAutomatic)?: !isAutomatic
+        case .encode?, .decode?, .tier?: true
+        default: false
+        }
+    }
 
     package var step: Step? { state == .running && position < steps.count ? steps[position] : nil }
 

@@ -467,10 +467,13 @@ package struct Scheduler: Sendable {
         let demand = slots.demand(of: planned, map)
         assert(slots.canMeet(demand), "a job starts within the load limits")
         var job = planned
-        if !job.kind.isControl, let set = ReplicaSet(job.volume, in: map),
-            VolumeHealth(set, map, self, conditions).isHealthy
-        {
-            plannedWork[job.volume] = max(plannedWork[job.volume] ?? 0, set.members.count)
+        if !job.kind.isControl, let set = ReplicaSet(job.volume, in: map) {
+            if !job.makesDeletesFinal {
+                job.undoCutoff = UndoWindow(set, planner(map, conditions)).cutoff
+            }
+            if VolumeHealth(set, map, self, conditions).isHealthy {
+                plannedWork[job.volume] = max(plannedWork[job.volume] ?? 0, set.members.count)
+            }
         }
         if job.id == 0, !job.kind.isControl {
             lastID += 1

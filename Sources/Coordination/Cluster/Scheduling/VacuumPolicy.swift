@@ -22,11 +22,12 @@ struct VacuumPolicy<Map: ClusterMap> {
     /// Returns the share of garbage, recent deletes included, above which a volume is vacuumed.
     func threshold(for set: ReplicaSet) -> Double {
         let window = UndoWindow(set, planner)
-        return window.hold != nil
-            ? .infinity : thresholdOfOldGarbage(in: set) + window.recentShare
+        let hold = set.isEncoded || set.isTiered ? window.holdOfNewBase : window.hold
+        return hold != nil ? .infinity : thresholdOfOldGarbage(in: set) + window.keptShare
     }
 
-    private func thresholdOfOldGarbage(in set: ReplicaSet) -> Double {
+    /// Returns the share of the volume that a vacuum has to free.
+    func thresholdOfOldGarbage(in set: ReplicaSet) -> Double {
         if set.members.contains(where: { DiskFill.isFilling(under: $0, map) }) { return lowest }
         return expiresSoon(set) ? max(usual, Self.lateThreshold) : usual
     }

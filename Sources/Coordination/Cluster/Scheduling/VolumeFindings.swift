@@ -8,6 +8,7 @@ package struct VolumeFindings: Sendable {
         var hasUnreadableBase = false
         var isEncodePostponed = false
         var vacuumHold: RewriteHold?
+        var finalThrough: UInt64?
     }
 
     /// The volumes whose shards await a repair.
@@ -21,8 +22,11 @@ package struct VolumeFindings: Sendable {
     package private(set) var postponedEncodes: Set<VolumeID> = []
     /// The volumes with garbage whose automatic vacuum waits for a late replica or a lagging standby.
     package private(set) var heldVacuums: [VolumeID: RewriteHold] = [:]
+    /// The volumes whose recent deletes a lack of room has made final, with the Unix second of the last.
+    package private(set) var shortenedUndo: [VolumeID: UInt64] = [:]
 
     mutating func remove(_ id: VolumeID) {
+        shortenedUndo[id] = nil
         heldVacuums[id] = nil
         shardRepairs.remove(id)
         unreadableBases.remove(id)
@@ -33,6 +37,7 @@ package struct VolumeFindings: Sendable {
         if entry.awaitsShardRepair { shardRepairs.insert(id) }
         if entry.hasUnreadableBase { unreadableBases.insert(id) }
         if entry.isEncodePostponed { postponedEncodes.insert(id) }
+        if let second = entry.finalThrough { shortenedUndo[id] = second }
         if let hold = entry.vacuumHold { heldVacuums[id] = hold }
     }
 }

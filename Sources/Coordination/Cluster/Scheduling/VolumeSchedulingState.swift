@@ -44,6 +44,12 @@ package struct SchedulerSettings: Sendable {
         let timeToReconnect = Duration.seconds(60)
         return min(vacuumInterval, max(vacuumInterval - uptimeAtElection, timeToReconnect))
     }
+
+    /// Returns whether a delete from a Unix second would normally still be kept.
+    package func isWithinDelay(_ second: UInt64, _ conditions: Conditions) -> Bool {
+        guard let vacuumDelay, second > 0 else { return false }
+        return second + UInt64(vacuumDelay.components.seconds) > conditions.trustedTime.seconds
+    }
 }
 
 /// The time and leader state passed into each scheduler call, since the scheduler has no clock.

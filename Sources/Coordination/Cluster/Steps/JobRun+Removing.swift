@@ -269,7 +269,8 @@ extension JobRun {
             for (number, member) in wanting.enumerated() {
                 begun.append(member.server)
                 // The members take turns, so their progress adds up to that of one server.
-                try await call(.compact(id), on: member.server) { [self] in
+                try await call(.compact(id, undoCutoff: job.undoCutoff), on: member.server) {
+                    [self] in
                     report(
                         $0, of: member.info.size, on: wanting[0].server.key,
                         part: (number, of: wanting.count))

@@ -58,6 +58,7 @@ extension Directive {
         case .audit: action = .audit(with: sources)
         case .rebase:
             var rebase = Rebase(to: nil, tableSources: sources, acceptsLoss: message.acceptsLoss)
+            rebase.undoCutoff = message.undoCutoff > 0 ? message.undoCutoff : nil
             if !message.base.isEmpty {
                 let target: Encoding = try known(Encoding(bytes: message.base), "encoding")
                 rebase.target = target
@@ -122,6 +123,7 @@ extension Directive {
             sources = rebase.tableSources
             message.base = rebase.target?.bytes ?? []
             message.acceptsLoss = rebase.acceptsLoss
+            message.undoCutoff = rebase.undoCutoff ?? 0
         case .moveToDirectory(let id):
             code = .moveToDirectory
             message.directory = id.bits

@@ -23,7 +23,7 @@ extension ReplicaStatus {
         hasUsedEpochs = message.hasUsedEpochs_p
         peers = PeerSummary(bits: message.peerSummary)
         history = ReplicaHistory(firstWrite: message.firstWrite, formerSize: message.formerSize)
-        history.deletes = DeleteLog(numbers: message.deletes)
+        history.deletes = DeleteLog(numbers: message.deletes, finalThrough: message.finalThrough)
         goal = ProtectionGoal(stored: UInt16(clamping: message.goal))
         if !message.base.isEmpty {
             base = Encoding(bytes: message.base)
@@ -62,6 +62,7 @@ extension ReplicaStatus {
             $0.firstWrite = history.firstWrite
             $0.formerSize = history.formerSize
             $0.deletes = history.deletes.numbers
+            $0.finalThrough = history.deletes.finalThrough
             if let base {
                 $0.base = base.bytes
                 $0.localSize = localSize

@@ -10,6 +10,8 @@ package struct Rebase: Sendable, Hashable {
     package var tableSources: [ReplicaPeer]
     /// Whether files that the current base cannot supply are recorded as lost.
     package var acceptsLoss: Bool
+    /// The Unix second after which deleted files are kept; `nil` keeps none.
+    package var undoCutoff: UInt64?
 
     package init(to target: Encoding?, tableSources: [ReplicaPeer] = [], acceptsLoss: Bool = false)
     {

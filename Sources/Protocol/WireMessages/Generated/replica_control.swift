@@ -36,6 +36,7 @@ public struct VolumeServerPb_ReplicaStatus: WireMessage {
     public var objectError = ""
     public var deletes: [UInt64] = []
     public var peerSummary: UInt64 = 0
+    public var finalThrough: UInt64 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -67,6 +68,7 @@ public struct VolumeServerPb_ReplicaStatus: WireMessage {
         case 27: try reader.read(&objectError)
         case 28: try reader.read(&deletes)
         case 29: try reader.read(&peerSummary)
+        case 30: try reader.read(&finalThrough)
         default: reader.keep()
         }
     }
@@ -98,6 +100,7 @@ public struct VolumeServerPb_ReplicaStatus: WireMessage {
         writer.write(27, objectError)
         writer.write(28, deletes)
         writer.write(29, peerSummary)
+        writer.write(30, finalThrough)
     }
 }
 
@@ -175,6 +178,7 @@ public struct VolumeServerPb_Directive: WireMessage {
     public var base: [UInt8] = []
     public var acceptsLoss = false
     public var directory: UInt64 = 0
+    public var undoCutoff: UInt64 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -203,6 +207,7 @@ public struct VolumeServerPb_Directive: WireMessage {
         case 17: try reader.read(&base)
         case 18: try reader.read(&acceptsLoss)
         case 19: try reader.read(&directory)
+        case 30: try reader.read(&undoCutoff)
         default: reader.keep()
         }
     }
@@ -231,6 +236,7 @@ public struct VolumeServerPb_Directive: WireMessage {
         writer.write(22, servesReads)
         writer.write(23, recordsEveryChange)
         writer.write(24, _keepsOwnFrom)
+        writer.write(30, undoCutoff)
     }
 }
 

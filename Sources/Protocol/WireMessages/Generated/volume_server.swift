@@ -195,18 +195,21 @@ public struct VolumeServerPb_VacuumVolumeCheckResponse: WireMessage {
 public struct VolumeServerPb_VacuumVolumeCompactRequest: WireMessage {
     public var volumeID: UInt32 = 0
     public var preallocate: Int64 = 0
+    public var undoCutoff: UInt64 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
         switch field {
         case 1: try reader.read(&volumeID)
         case 2: try reader.read(&preallocate)
+        case 1001: try reader.read(&undoCutoff)
         default: reader.keep()
         }
     }
     public func write(to writer: inout WireWriter) {
         writer.write(1, volumeID)
         writer.write(2, preallocate)
+        writer.write(1001, undoCutoff)
     }
 }
 

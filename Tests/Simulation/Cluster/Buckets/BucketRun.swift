@@ -69,6 +69,7 @@ final class BucketRun: @unchecked Sendable {
         site.replication = ReplicaPlacement(stored: shape.replication)
         world.settings.repairDelay = .seconds(world.pick(2...20))
         world.settings.vacuumInterval = world.chance(40) ? .seconds(12) : nil
+        world.settings.vacuumDelay = world.seed % 4 < 2 ? nil : .seconds(20)
         world.settings.auditInterval = world.chance(35) ? .seconds(8) : nil
         world.scrubsAmongFaults = world.chance(50)
         if world.seed % 3 != 0 { world.masterCount = 3 }
