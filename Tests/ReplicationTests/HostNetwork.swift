@@ -24,6 +24,7 @@ final class HostNetwork: Sendable {
     /// Runs `body` with inactive hosts, whose wall clocks are an hour apart.
     static func run(
         _ count: Int, seed: Seed = Seed(value: 1), rememberedVersions: Int = 1 << 16,
+        collection: String = "",
         _ body: (HostNetwork) async throws -> Void
     ) async throws {
         let network = HostNetwork(seed: seed)
@@ -34,7 +35,8 @@ final class HostNetwork: Sendable {
         }
         for number in 0..<count {
             let environment = try HostEnvironment(network, skew: UInt64(number) * 3_600_000_000_000)
-            let node = try HostNode(environment, rememberedVersions: rememberedVersions)
+            let node = try HostNode(
+                environment, rememberedVersions: rememberedVersions, collection: collection)
             network.members.withLock { $0.append(node) }
         }
         try await body(network)
@@ -141,12 +143,13 @@ final class HostNode: Sendable {
     /// What senders hear instead of reaching it.
     let interception = Mutex<ChangeError?>(nil)
 
-    init(_ environment: HostEnvironment, rememberedVersions: Int) throws {
+    init(_ environment: HostEnvironment, rememberedVersions: Int, collection: String) throws {
         self.environment = environment
         host = ReplicaHost(
             environment, masters: .catalog(authority: 77), rememberedVersions: rememberedVersions)
         volume = try environment.store.create(
-            1, collection: "", replication: ReplicaPlacement(stored: 1), ttl: .none, diskType: "")
+            1, collection: collection, replication: ReplicaPlacement(stored: 1), ttl: .none,
+            diskType: "")
     }
 
     var status: ReplicaStatus { host.status(of: volume) ?? ReplicaStatus(openID: 0) }

@@ -188,8 +188,9 @@ extension ReplicaHost {
                 throw state.refusal(directive)
             }
             replica.readsNeedLease.store(isShared, ordering: .sequentiallyConsistent)
-            let leavesOut = Promises.mayLeaveOut(
-                state.peers, with: activation.peers, copies: volume.replication.copies)
+            let leavesOut = state.mayLeaveOutHolder(
+                activation, copies: volume.replication.copies,
+                servers: serverCount.load(ordering: .relaxed))
             state.activate(activation)
             state.unsettled.noteActivation(
                 awaitsOthers: replica.settlesReads && leavesOut && !state.peers.isEmpty)
@@ -304,6 +305,18 @@ extension Replica.State {
             .stale,
             "volume \(directive.volume): a directive of epoch \(directive.epoch) is out of date; "
                 + "the replica is \(status.phase) in epoch \(status.epoch)")
+    }
+
+    /// Returns whether a replica that the new epoch leaves out may still hold a lease.
+    fileprivate func mayLeaveOutHolder(_ activation: Activation, copies: Int, servers: Int) -> Bool
+    {
+        if Promises.mayLeaveOut(peers, with: activation.peers, copies: copies) { return true }
+        // A replica that is new, reopened or back from an absence does not know the previous epoch's
+        // members, so any other server may have been one. The count of servers ends at four.
+        let hasOtherServer = servers > min(activation.peers.count + 1, 3)
+        let knowsHolders =
+            stampEpoch &+ 1 == authority &+ status.epoch && !unsettled.awaitsStart(through: .max)
+        return hasOtherServer && !knowsHolders
     }
 
     fileprivate mutating func activate(_ activation: Activation) {
