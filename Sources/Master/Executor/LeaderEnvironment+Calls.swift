@@ -1,4 +1,5 @@
 import Cluster
+import HTTPClient
 import Model
 import ReplicaControl
 
@@ -30,7 +31,10 @@ extension LeaderEnvironment {
             } catch {
                 throw Task.isCancelled ? LeaderEnvironment.stopped : error
             }
-        case .create(_, _, let timeout): outcome = await withTimeout(timeout, send)
+        case .create(_, _, let timeout):
+            outcome =
+                await Task { await send() }.value(within: timeout)
+                ?? .failure(PeerError(.unreachable, "timed out after \(timeout)"))
         case .commitCompaction(let id):
             outcome = await commitCompaction(of: id, on: server.key, send)
         // A separate task does not inherit cancellation, so a stopped job still cleans up.
@@ -60,21 +64,5 @@ extension LeaderEnvironment {
             shared.topology.refresh(id)
         }
         return outcome
-    }
-
-    /// Runs `send`, and cancels it if it takes longer than `timeout`.
-    private func withTimeout(
-        _ timeout: Duration, _ send: @escaping @Sendable () async -> Outcome
-    ) async -> Outcome {
-        let timedOut = Outcome.failure(PeerError(.unreachable, "timed out after \(timeout)"))
-        return await withTaskGroup(of: Outcome.self) { group in
-            group.addTask { await send() }
-            group.addTask {
-                try? await Task.sleep(for: timeout)
-                return timedOut
-            }
-            defer { group.cancelAll() }
-            return await group.next() ?? timedOut
-        }
     }
 }

@@ -89,15 +89,8 @@ struct Surveyor: Sendable {
         return survey
     }
 
-    /// A request's timeout covers neither the dial nor the TLS handshake, so a timer ends the wait.
     private func answersHTTP(_ master: PeerAddress) async -> Bool {
-        let (results, sink) = AsyncStream.makeStream(of: Bool.self)
-        let timer = Task {
-            try await Task.sleep(for: Self.timeout)
-            sink.yield(false)
-        }
-        defer { timer.cancel() }
-        Task {
+        let asking = Task {
             let response = try? await http.send {
                 var request = ClientRequest(
                     address: master.http,
@@ -105,9 +98,9 @@ struct Surveyor: Sendable {
                 request.timeout = Self.timeout
                 return request
             }
-            sink.yield(response != nil)
+            return response != nil
         }
-        return await results.first { _ in true } ?? false
+        return await asking.value(within: Self.timeout) ?? false
     }
 
     private func answersRPC(_ master: PeerAddress) async -> Bool {

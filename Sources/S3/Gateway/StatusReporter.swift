@@ -1,5 +1,6 @@
 package import BucketMessages
 import FoundationEssentials
+import HTTPClient
 import Locks
 package import Log
 package import Model
@@ -107,18 +108,10 @@ package final class StatusReporter: Sendable {
 
     /// Tells the leader that the gateway stops on purpose, but delays the stop only briefly for that.
     package func reportStop() async {
-        let (ends, end) = AsyncStream.makeStream(of: Void.self)
         let asking = cluster.loop.spawn { [self] in
             _ = try? await cluster.ask(request(isStopping: true))
-            end.finish()
         }
-        let timer = Task {
-            try await Task.sleep(for: Self.farewellTimeout)
-            end.finish()
-        }
-        for await _ in ends {}
-        asking.cancel()
-        timer.cancel()
+        _ = await asking.value(within: Self.farewellTimeout)
     }
 
     private func request(isStopping: Bool) -> LeaderRequest {
