@@ -34,7 +34,7 @@ final class ChunkServers {
         self.loop = loop
         self.skipsSlowPeers = skipsSlowPeers
         token = reader.token(chunk)
-        let candidates = skipsSlowPeers ? reader.silentPeers.others(of: locations) : locations
+        let candidates = skipsSlowPeers ? reader.slowPeers.others(of: locations) : locations
         remaining = candidates.shuffled()[...]
         initial = locations
         error = ChunkError(status: 404, fileID: chunk)
@@ -58,7 +58,7 @@ final class ChunkServers {
                 method, "/\(chunk)?\(query)", to: location, headers: headers))
         request.isHead = method == "HEAD"
         request.isForClient = true
-        request.timeout = isImpatient ? SilentPeers.timeout : ReplicaUpload.timeout
+        request.timeout = isImpatient ? SlowPeers.timeout : ReplicaUpload.timeout
         reader.client.send(request, on: loop) { [self] result in
             switch result {
             case .success(let response):
@@ -68,7 +68,7 @@ final class ChunkServers {
                 misses = misses.adding(response.head)
                 if status != 404 { error = ChunkError(status: status, fileID: chunk) }
             case .failure(let fault):
-                if isImpatient, case .timedOut = fault { reader.silentPeers.note(location) }
+                if isImpatient, case .timedOut = fault { reader.slowPeers.note(location) }
                 misses = misses.adding(nil)
                 error = ChunkError(status: 502, fileID: chunk, reason: fault.description)
             }

@@ -18,7 +18,7 @@ struct PeerReader: ChunkFetcher {
     let access: AccessControl
     /// The remote chunks that were recently confirmed to exist.
     let seen = RemoteChunkCache()
-    let silentPeers = SilentPeers()
+    let slowPeers = SlowPeers()
     /// Whether deleted chunks are read too.
     var includesDeleted = false
 
@@ -35,7 +35,7 @@ struct PeerReader: ChunkFetcher {
         let failover = ReadFailover(
             reader: self, request: job.request, exchange: job.exchange, volume: job.fileID.volume,
             skipsSlowPeers: skipsSlowPeers, otherwise: otherwise)
-        let candidates = skipsSlowPeers ? silentPeers.others(of: locations) : locations
+        let candidates = skipsSlowPeers ? slowPeers.others(of: locations) : locations
         failover.send(to: candidates[...])
     }
 
@@ -80,7 +80,7 @@ private struct ReadFailover {
     let request: HTTPRequest
     let exchange: Exchange
     let volume: VolumeID
-    /// Whether a server that is slow to respond is skipped and recorded in ``SilentPeers``.
+    /// Whether a server that is slow to respond is skipped and recorded in ``SlowPeers``.
     let skipsSlowPeers: Bool
     /// Called if no server delivers the file.
     let otherwise: (ReadMisses) -> Void
@@ -99,13 +99,13 @@ private struct ReadFailover {
         let proxy = ProxyRequest(exchange)
         var deadline: LoopTimer?
         if skipsSlowPeers {
-            deadline = exchange.loop.after(SilentPeers.timeout) {
+            deadline = exchange.loop.after(SlowPeers.timeout) {
                 guard proxy.cancelIfPending() else { return }
-                reader.silentPeers.note(location)
+                reader.slowPeers.note(location)
                 send(to: locations.dropFirst(), after: misses)
             }
         } else if locations.count > 1 {
-            message.silenceTimeout = SilentPeers.timeout
+            message.silenceTimeout = SlowPeers.timeout
         }
         proxy.send(message, over: reader.client) { [deadline] head in
             deadline?.cancel()

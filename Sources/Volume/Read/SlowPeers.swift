@@ -2,7 +2,9 @@ import Locks
 
 /// The peers that recently timed out on a read, tracked so that a hung peer does not delay every
 /// read.
-final class SilentPeers: Sendable {
+///
+/// Such a peer need not be silent: one with a hung disk answers the pings of the HTTP client.
+final class SlowPeers: Sendable {
     /// The timeout for a peer to start its response.
     static let timeout = Duration.seconds(2)
     private static let memory = Duration.seconds(10)
@@ -14,7 +16,7 @@ final class SilentPeers: Sendable {
     /// Returns the peers that have not timed out recently.
     func others(of peers: [String]) -> [String] {
         times.withLock { times in
-            times = times.filter { .now - $0.value < SilentPeers.memory }
+            times = times.filter { .now - $0.value < SlowPeers.memory }
             return peers.filter { times[$0] == nil }
         }
     }
