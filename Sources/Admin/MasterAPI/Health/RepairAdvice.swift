@@ -85,12 +85,6 @@ struct RepairAdvice {
         let ids = (shared?.named.ids ?? [volume.set.id]).listed(8)
         let setting = volume.set.row.replication
         let lack = "No server can take a replica of volume \(ids) as \(setting) requires."
-        // A lower setting would outlast the outage, and the disk's own issue has a better command.
-        if lacksFailedDisk(volume), !volume.mayBeStale,
-            case .setReplication? = shared?.commands.last
-        {
-            return "\(lack) Replace the disk that is out of service."
-        }
         guard let shared else { return "\(lack) If none returns, add one." }
         if volume.mayBeStale {
             return
@@ -102,6 +96,8 @@ struct RepairAdvice {
             return
                 "An unlisted replica of volume \(ids) is in the way of the repair: keep or discard it first."
         }
+        // A lower setting would outlast the outage, and the disk's own issue has a better command.
+        if lacksFailedDisk(volume) { return "\(lack) Replace the disk that is out of service." }
         let absence = volume.state?.degradedSince.map { view.conditions.now - $0 } ?? .zero
         let canWait = advice.isWritable && ShortOutage.covers(absence, view)
         var unwritable = volume.set.leftovers.filter(\.isUnwritable).map(\.server.url)
