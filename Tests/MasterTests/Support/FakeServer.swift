@@ -18,6 +18,8 @@ final class FakeServer: VolumeServerPeer {
         var copyFailure: PeerError?
         /// Called while a volume is compacted, and while one is copied here.
         var onCompact, onCopy: (@Sendable () async -> Void)?
+        /// Whether a volume stays unmounted after a change of its setting, until the test adds it again.
+        var delaysMount = false
         var running = 0
         var mostRunning = 0
         var space: [String: DiskSpace] = [:]
@@ -115,7 +117,10 @@ final class FakeServer: VolumeServerPeer {
         case .delete(let id, .emptyReplica): try await deleteEmptyVolume(id)
         case .delete(let id, _): try await deleteVolume(id)
         case .configure(let id, let replication):
-            update { $0.volumes[id]?.replication = replication }
+            update { state in
+                state.volumes[id]?.replication = replication
+                if state.delaysMount { state.volumes[id] = nil }
+            }
         case .countUniqueFiles(let comparison):
             result.files = try await countUniqueFiles(comparison)
         case .measureGarbage(let id): result.garbage = state.withLock { $0.garbage[id] ?? 0 }

@@ -187,10 +187,17 @@ extension JobRun {
     ///
     /// Members whose servers take no directives are told with a call of their own.
     func configure(_ replication: ReplicaPlacement) async throws(StepError) {
-        for member in try currentReplicas().members
-        where member.info.replication != replication && !member.isWeed {
+        let members = try currentReplicas().members
+        for member in members where member.info.replication != replication && !member.isWeed {
             try await call(.configure(id, replication), on: member.server)
         }
-        try await awaitReport { $0.members.allSatisfy { $0.info.replication == replication } }
+        // SeaweedFS unmounts the volume for this. If the job ended before the next mount is reported,
+        // the member would count as deleted.
+        try await awaitReport { now in
+            now.replicas.allSatisfy { replica in
+                replica.server == nil || replica.observed?.info.replication == replication
+                    || !members.contains { $0.directory == replica.directory }
+            }
+        }
     }
 }
