@@ -67,7 +67,7 @@ extension Topology {
     /// Returns whether a layout's disk type is out of room, as opposed to its volumes or servers being late.
     fileprivate func lacksRoom(for layout: LayoutKey, on place: PlacementConstraint) -> Bool {
         let type = layout.diskType
-        let all = servers.values.filter { $0.maxVolumes[type] != nil && !$0.isLeaving }
+        let all = servers.values.filter { $0.storage.maxVolumes[type] != nil && !$0.isLeaving }
         let roomy = all.filter { $0.roomyDisks(type).contains { $0.freeSlots > 0 } }
         let replication = layout.replication
         if replication.fit(roomy.compactMap(\.facts?.location)) == replication.copies,

@@ -41,7 +41,7 @@ enum Hindrance {
         } else if server.creationFailure?.isRecent == true {
             self = .failure
         } else if server.free(type, needsSlot: needsSlot) == 0 {
-            let hasSlots = server.takenSlots(type) < (server.maxVolumes[type] ?? 0)
+            let hasSlots = server.takenSlots(type) < (server.storage.maxVolumes[type] ?? 0)
             self = hasSlots && server.pending[type] != nil ? .reservation : .room
         } else {
             return nil
@@ -73,7 +73,7 @@ struct Candidates {
     init(_ topology: Topology, _ layout: LayoutKey) {
         self.topology = topology
         self.layout = layout
-        servers = topology.servers.values.filter { $0.maxVolumes[layout.diskType] != nil }
+        servers = topology.servers.values.filter { $0.storage.maxVolumes[layout.diskType] != nil }
             .map { ($0, Hindrance($0, layout)) }
     }
 

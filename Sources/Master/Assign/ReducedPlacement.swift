@@ -30,7 +30,7 @@ struct ReducedPlacement {
     /// Returns whether a server is far from both its limits, that of its space and that of its slots.
     private func hasPlentyOfRoom(_ server: ServerNode) -> Bool {
         let type = layout.diskType
-        let slots = server.maxVolumes[type] ?? 0
+        let slots = server.storage.maxVolumes[type] ?? 0
         let hasSlots =
             (slots - server.takenSlots(type)) * 5 > slots || UsableSpace.mayAddSlots(server, type)
         return hasSlots && !server.roomyDisks(type).isEmpty

@@ -1,4 +1,3 @@
-import Cluster
 package import Model
 import ReplicaControl
 
@@ -30,13 +29,28 @@ extension ServerNode {
 
     /// Returns whether a directory refuses writes although it has room, as a hung or read-only disk does.
     package func isFailing(disk: UInt32) -> Bool {
-        let path = path(Int(disk))
-        guard
-            condition.problems.contains(where: { $0.kind == .unwritable && $0.directory == path }),
-            let id = facts.flatMap({ directory(disk, $0) })
-        else { return false }
-        let room = maxVolumes.keys.lazy.flatMap(diskRooms).first { $0.directory == id }
-        return room?.space.lacksAtMostSpace == false
+        guard storage.rooms[disk]?.lacksAtMostSpace == false else { return false }
+        // A drained directory reports the same room as a failing one, but no problem.
+        return condition.closedDirectories.isEmpty
+            || condition.problems.contains {
+                $0.kind == .unwritable && $0.directory == path(Int(disk))
+            }
+    }
+
+    /// Why the disk of a disk server is absent or takes no writes; a lack of space is no failure.
+    package var ownDiskFailure: String? {
+        guard ownDisk != nil else { return nil }
+        if lacksOwnDisk { return condition.problems.first?.text ?? "" }
+        return isFailing(disk: 0) ? condition.problems.first { $0.kind == .unwritable }?.text : nil
+    }
+
+    /// Returns the path of a directory if all of a disk type are withdrawn or failing.
+    func failedDisk(_ diskType: String) -> String? {
+        if ownDiskFailure != nil { return path(0) }
+        guard !storage.rooms.isEmpty, condition.closedDirectories.isEmpty,
+            usableDirectories(diskType).allSatisfy({ isFailing(disk: $0.number) })
+        else { return nil }
+        return storage.directories(diskType).min().map { path(Int($0)) }
     }
 
     /// Whether a disk has failed, is absent, or refuses writes although it has room.

@@ -50,7 +50,7 @@ struct VolumePlacer {
         let disk = plan.layout.diskType
         let node = PlacementConstraint(node: plan.constraint.node)
         // One size for all servers keeps their rooms in proportion to their bytes.
-        let sizes = topology.servers.values.compactMap { $0.preferredVolumeSize(disk) }
+        let sizes = topology.servers.values.compactMap { $0.storage.preferredVolumeSize(disk) }
         let volumeSize = min(topology.volumeSizeLimit, sizes.max() ?? .max)
         let needsSlot = ReplicaNeeds.takesSlot(in: plan.layout.collection)
         let candidates = topology.servers.values.map { server in
@@ -79,7 +79,7 @@ struct VolumePlacer {
         {
             return need
         }
-        if let space = server.diskSpace[disk]?.free, space < plan.bytes {
+        if let space = server.storage.diskSpace[disk]?.free, space < plan.bytes {
             return "\(server.url) has only \(Quantity.size(space)) free"
         }
         if plan.excluded.contains(server.url) { return "\(server.url) was excluded" }

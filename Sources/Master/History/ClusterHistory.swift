@@ -53,7 +53,7 @@ package struct ClusterHistory: Sendable {
     static func disks(in topology: Topology) -> [Disk: DiskSpace] {
         var disks: [Disk: DiskSpace] = [:]
         for server in topology.servers.values {
-            for (type, space) in server.diskSpace {
+            for (type, space) in server.storage.diskSpace {
                 disks[Disk(server: server.id, type: type)] = space
             }
         }

@@ -31,7 +31,7 @@ struct ToolView {
         let known = filter.volumes.isEmpty ? topology.catalog.volumeIDs : Array(filter.volumes)
         let ids = Set(known.filter(isUnavailable)).union(unserved.keys)
             .union(topology.absentUnconvertedVolumes.keys)
-        let hosts = topology.sortedServers.filter { !$0.maxVolumes.isEmpty }
+        let hosts = topology.sortedServers.filter { !$0.storage.maxVolumes.isEmpty }
         for id in ids.sorted() where takes(id) {
             let holder = hosts.first {
                 $0.absences[id] != nil || $0.volumes.contains(id) || $0.key == unserved[id]
@@ -137,7 +137,8 @@ struct ToolView {
     /// Returns a disk type of the server under which to list a volume, if possible the volume's.
     private func diskType(of id: VolumeID, on server: ServerNode) -> String {
         let own = topology.catalog[id]?.diskType ?? ""
-        return server.maxVolumes[own] != nil ? own : server.maxVolumes.keys.min() ?? own
+        return server.storage.maxVolumes[own] != nil
+            ? own : server.storage.maxVolumes.keys.min() ?? own
     }
 
     // MARK: Shards

@@ -139,17 +139,17 @@ extension ServerNode {
     fileprivate func outline(_ filter: VolumeFilter) -> MasterPb_DataNodeInfo {
         var disks: [String: MasterPb_DiskInfo] = [:]
         let shards = shardsByDisk(filter)
-        for type in Set(maxVolumes.keys).union(used.keys).union(shards.keys) {
+        for type in Set(storage.maxVolumes.keys).union(storage.usage.keys).union(shards.keys) {
             disks[type] = .with {
                 $0.type = type
-                $0.volumeCount = Int64(used[type] ?? 0)
-                $0.maxVolumeCount = Int64(maxVolumes[type] ?? 0)
+                $0.volumeCount = Int64(storage.usage[type]?.volumes ?? 0)
+                $0.maxVolumeCount = Int64(storage.maxVolumes[type] ?? 0)
                 $0.freeVolumeCount = Int64(free(type))
-                $0.diskTotalBytes = diskSpace[type]?.total ?? 0
-                $0.diskFreeBytes = diskSpace[type]?.free ?? 0
+                $0.diskTotalBytes = storage.diskSpace[type]?.total ?? 0
+                $0.diskFreeBytes = storage.diskSpace[type]?.free ?? 0
             }
         }
-        for (number, slots) in directorySlots {
+        for (number, slots) in storage.directorySlots {
             let type = LayoutKey.canonical(slots.diskType)
             disks[type]?.maxVolumeCountByDisk[number] = Int64(max(0, slots.maxVolumes))
         }

@@ -49,23 +49,9 @@ package struct ServerNode: ProtocolPeer {
     private var absenceDigest: UInt64 = 0
     /// The volumes that the server stopped listing without a reason; see ``Absence/removed``.
     var removed: Set<VolumeID> = []
-    /// The number of slots, each of which holds one volume, by disk type.
-    package private(set) var maxVolumes: [String: Int] = [:]
-    /// The maximum number of volumes per directory, by ``VolumeInfo/diskID``.
-    private(set) var directorySlots: [UInt32: DirectorySlots] = [:]
-    private var rooms: [UInt32: DirectoryRoom] = [:]
-    /// The slots and bytes that replicas take in each directory.
-    private var directoryUsage: [UInt32: (slots: Int, bytes: UInt64)] = [:]
-    /// The total and free space, by disk type.
-    package private(set) var diskSpace: [String: DiskSpace] = [:]
+    package private(set) var storage = ServerStorage()
     /// The number of slots reserved for volumes being created, by disk type.
     private(set) var pending: [String: Int] = [:]
-    /// The number of volumes, by disk type.
-    package private(set) var used: [String: Int] = [:]
-    /// The number of thin replicas and names volumes among ``used``, which take no slot.
-    private var withoutSlot: [String: Int] = [:]
-    /// The total size of the replicas' own files, by disk type.
-    private(set) var usedBytes: [String: UInt64] = [:]
     package private(set) var volumes = ServerReplicas()
     /// How often the leader itself has changed one of ``volumes``.
     private(set) var editCount: UInt64 = 0
@@ -85,8 +71,6 @@ package struct ServerNode: ProtocolPeer {
 
     package static let defaultDataCenter = "DefaultDataCenter"
     package static let defaultRack = "DefaultRack"
-    /// The cap on the number of slots that a server reports for one disk type.
-    static let slotLimit = 1 << 24
     /// The volume count at which a server gets no new volumes.
     ///
     /// The leader rejects heartbeats with more than `Topology.serverVolumeLimit` volumes. The
@@ -123,14 +107,6 @@ package struct ServerNode: ProtocolPeer {
 
     /// Whether this is a disk server whose disk is out of service.
     package var lacksOwnDisk: Bool { ownDisk != nil && directories.isEmpty }
-
-    /// Why the disk of a disk server is absent or takes no writes; a lack of space is no failure.
-    package var ownDiskFailure: String? {
-        guard ownDisk != nil else { return nil }
-        if lacksOwnDisk { return condition.problems.first?.text ?? "" }
-        guard rooms[0]?.lacksAtMostSpace == false else { return nil }
-        return condition.problems.first { $0.kind == .unwritable }?.text
-    }
 
     /// The directory of a disk server, by which an operator knows it.
     package var ownPath: String? { ownDisk == nil ? nil : path(0) }
@@ -203,37 +179,8 @@ package struct ServerNode: ProtocolPeer {
             isLeaving = heartbeat.isStopping || hasWithdrawn
         }
         if !heartbeat.paths.isEmpty { paths = heartbeat.paths }
-        if !heartbeat.maxVolumes.isEmpty { setSlots(heartbeat.maxVolumes) }
-        if !heartbeat.directorySlots.isEmpty {
-            areFactsStale =
-                areFactsStale
-                || heartbeat.rooms.contains {
-                    $1.isNearlyFull != (rooms[$0]?.isNearlyFull ?? false)
-                }
-            directorySlots = heartbeat.directorySlots
-            rooms = heartbeat.rooms
-        }
-        if !heartbeat.diskSpace.isEmpty {
-            diskSpace = Dictionary(
-                heartbeat.diskSpace.map { (LayoutKey.canonical($0.key), $0.value) }
-            ) { first, _ in first }
-        }
+        if storage.update(heartbeat, isZeroExact: isKnown || isWeed) { areFactsStale = true }
         return changed
-    }
-
-    private mutating func setSlots(_ reported: [String: Int]) {
-        // SeaweedFS reports 0 slots while it does not know the count yet, so the previous count is
-        // kept. From a weed server, 0 really means no slots.
-        var slots: [String: Int] = [:]
-        for (type, count) in reported {
-            let type = LayoutKey.canonical(type)
-            let counted =
-                count > 0 || isKnown || isWeed
-                ? min(max(0, count), ServerNode.slotLimit) : (maxVolumes[type] ?? 0)
-            slots[type] = min((slots[type] ?? 0) + counted, ServerNode.slotLimit)
-        }
-        if Set(slots.keys) != Set(maxVolumes.keys) { areFactsStale = true }
-        maxVolumes = slots
     }
 
     /// Rebuilds ``facts`` if it is stale.
@@ -254,10 +201,10 @@ package struct ServerNode: ProtocolPeer {
             location: place, host: hostID,
             networkID: networkID,
             directories: disks.isEmpty ? [(id, "")] : usable,
-            diskTypes: maxVolumes.keys.sorted(), level: level,
+            diskTypes: storage.maxVolumes.keys.sorted(), level: level,
             isSilent: isSilent, isUnlinked: isUnlinked, peerFailures: condition.peerFailures,
             nearlyFull: zip(UInt32(0)..., diskIDs).compactMap {
-                rooms[$0]?.isNearlyFull == true ? $1 : nil
+                storage.rooms[$0]?.isNearlyFull == true ? $1 : nil
             }, hasObjectStore: hasObjectStore, damagedVolumes: condition.damagedVolumes,
             isDiskServer: ownDisk != nil)
     }
@@ -270,37 +217,46 @@ package struct ServerNode: ProtocolPeer {
         if shards.count >= ServerNode.shardPlacementLimit { return 0 }
         let taken = takenSlots(diskType) + (pending[diskType] ?? 0)
         let room = ServerNode.placementLimit - pending.values.reduce(volumes.count, +)
-        return max(0, min((maxVolumes[diskType] ?? 0) - (needsSlot ? taken : 0), room))
+        return max(0, min((storage.maxVolumes[diskType] ?? 0) - (needsSlot ? taken : 0), room))
     }
 
     /// Returns the number of slots that full replicas and shards take.
     package func takenSlots(_ diskType: String) -> Int {
-        (used[diskType] ?? 0) - (withoutSlot[diskType] ?? 0) + shardUsage(diskType).slots
+        (storage.usage[diskType]?.slots ?? 0) + shardUsage(diskType).slots
             + unconvertedShards.slots(diskType)
     }
 
     package func shardUsage(_ diskType: String) -> (slots: Int, bytes: UInt64) {
-        shards.usage { LayoutKey.canonical(directorySlots[$0]?.diskType ?? "") == diskType }
+        shards.usage { LayoutKey.canonical(storage.directorySlots[$0]?.diskType ?? "") == diskType }
     }
 
     func capacity(_ diskType: String) -> Capacity {
         var capacity = Capacity()
-        capacity.maxVolumes = maxVolumes[diskType] ?? 0
+        capacity.maxVolumes = storage.maxVolumes[diskType] ?? 0
         capacity.freeVolumes = free(diskType)
-        capacity.usedBytes = (usedBytes[diskType] ?? 0) &+ shardUsage(diskType).bytes
-        capacity.freeBytes = diskSpace[diskType]?.free
+        capacity.usedBytes = (storage.usage[diskType]?.bytes ?? 0) &+ shardUsage(diskType).bytes
+        capacity.freeBytes = storage.diskSpace[diskType]?.free
         capacity.isInMaintenance = condition.isInMaintenance
         capacity.isClosed = condition.isInMaintenance || isDrained
         return capacity
     }
 
-    func diskRooms(_ diskType: String) -> [DiskRoom] {
-        guard !rooms.isEmpty else { return [capacity(diskType).asOneDisk] }
-        return zip(UInt32(0)..., diskIDs).compactMap { number, id in
-            guard let id, let room = rooms[number], let slots = directorySlots[number],
+    /// Returns the directories of a disk type that the server has not withdrawn.
+    func usableDirectories(_ diskType: String) -> [(number: UInt32, id: DirectoryID)] {
+        zip(UInt32(0)..., diskIDs).compactMap { number, id in
+            guard let id, let slots = storage.directorySlots[number],
                 LayoutKey.canonical(slots.diskType) == diskType
             else { return nil }
-            let replicas = directoryUsage[number] ?? (0, 0)
+            return (number, id)
+        }
+    }
+
+    func diskRooms(_ diskType: String) -> [DiskRoom] {
+        guard !storage.rooms.isEmpty else { return [capacity(diskType).asOneDisk] }
+        return usableDirectories(diskType).compactMap { number, id in
+            guard let room = storage.rooms[number], let slots = storage.directorySlots[number]
+            else { return nil }
+            let replicas = storage.directoryUsage[number] ?? ServerStorage.Usage()
             let shards = shards.usage { $0 == number }
             return DiskRoom(
                 id, room, freeSlots: max(0, slots.maxVolumes) - replicas.slots - shards.slots,
@@ -311,7 +267,9 @@ package struct ServerNode: ProtocolPeer {
     /// The path and space of each directory that uploads avoid, because its disk is nearly full.
     package var nearlyFullDirectories: [(path: String, space: DiskSpace)] {
         zip(UInt32(0)..., paths).compactMap { number, path in
-            guard let room = rooms[number], room.isOpen, room.isNearlyFull else { return nil }
+            guard let room = storage.rooms[number], room.isOpen, room.isNearlyFull else {
+                return nil
+            }
             return (path, DiskSpace(total: room.totalBytes, free: room.freeBytes))
         }
     }
@@ -325,7 +283,7 @@ package struct ServerNode: ProtocolPeer {
     /// The total and free slots over all disk types.
     package var slots: (max: Int, free: Int) {
         var total = (max: 0, free: 0)
-        for (type, count) in maxVolumes {
+        for (type, count) in storage.maxVolumes {
             total.max += count
             total.free += free(type)
         }
@@ -334,7 +292,7 @@ package struct ServerNode: ProtocolPeer {
 
     /// Returns whether a new volume could go only to a disk that is nearly full.
     func isNearlyFull(_ diskType: String) -> Bool {
-        guard rooms.values.contains(where: \.isNearlyFull) else { return false }
+        guard storage.rooms.values.contains(where: \.isNearlyFull) else { return false }
         let open = diskRooms(diskType).filter { $0.space.isOpen && $0.freeSlots > 0 }
         return !open.isEmpty && open.allSatisfy(\.space.isNearlyFull)
     }
@@ -343,15 +301,6 @@ package struct ServerNode: ProtocolPeer {
     func lacksSlots(_ diskType: String) -> Bool {
         let roomy = roomyDisks(diskType)
         return !roomy.isEmpty && roomy.allSatisfy { $0.freeSlots <= 0 }
-    }
-
-    /// Returns the path of a failed directory if none of a disk type works; a lack of space is no failure.
-    func failedDisk(_ diskType: String) -> String? {
-        if ownDiskFailure != nil { return path(0) }
-        let numbers = directorySlots.filter { LayoutKey.canonical($1.diskType) == diskType }.keys
-        let works = diskRooms(diskType).contains { $0.space.lacksAtMostSpace }
-        guard !rooms.isEmpty, !works, condition.closedDirectories.isEmpty else { return nil }
-        return numbers.min().map { path(Int($0)) }
     }
 
     /// Returns the disks that have the space for a new volume, and may get one.
@@ -369,15 +318,6 @@ package struct ServerNode: ProtocolPeer {
         return fileSystems.values.reduce(0) { $0 + Double($1) }
     }
 
-    /// Returns the size at which volumes are full on the server's disks; `nil` if theirs is unknown.
-    func preferredVolumeSize(_ diskType: String) -> UInt64? {
-        guard let total = diskSpace[diskType]?.total, total > 0 else { return nil }
-        let directories = directorySlots.values.count {
-            LayoutKey.canonical($0.diskType) == diskType
-        }
-        return VacuumReserve.volumeSize(onDiskOf: total / UInt64(max(1, directories)))
-    }
-
     mutating func reserve(_ diskType: String) { pending[diskType, default: 0] += 1 }
 
     mutating func release(_ diskType: String) {
@@ -388,7 +328,7 @@ package struct ServerNode: ProtocolPeer {
     /// Describes the server's slot usage and any obstacles to new volumes, for error messages.
     package func whyFull(_ diskType: String) -> String {
         let shown = DiskTypeName.shown(diskType)
-        guard let most = maxVolumes[diskType] else {
+        guard let most = storage.maxVolumes[diskType] else {
             return "\(url) has no \(shown) disk"
         }
         var text = "\(url) has \(takenSlots(diskType)) of \(most) \(shown) volumes"
@@ -478,47 +418,27 @@ package struct ServerNode: ProtocolPeer {
     }
 
     mutating func store(_ replica: ReportedReplica) {
-        if let old = volumes.update(replica) { uncount(old) }
-        let type = LayoutKey.canonical(replica.info.diskType)
-        used[type, default: 0] += 1
-        usedBytes[type, default: 0] &+= replica.localSize
-        if !replica.takesSlot { withoutSlot[type, default: 0] += 1 }
-        countInDirectory(replica, times: 1)
+        if let old = volumes.update(replica) { storage.count(old, times: -1) }
+        storage.count(replica, times: 1)
     }
 
     mutating func drop(_ id: VolumeID) {
-        if let old = volumes.remove(id) { uncount(old) }
-    }
-
-    private mutating func uncount(_ replica: ReportedReplica) {
-        let type = LayoutKey.canonical(replica.info.diskType)
-        let left = (used[type] ?? 1) - 1
-        used[type] = left > 0 ? left : nil
-        usedBytes[type, default: 0] &-= replica.localSize
-        if !replica.takesSlot { withoutSlot[type, default: 0] -= 1 }
-        countInDirectory(replica, times: -1)
-    }
-
-    private mutating func countInDirectory(_ replica: ReportedReplica, times sign: Int) {
-        var sum = directoryUsage[replica.info.diskID] ?? (0, 0)
-        sum.slots += replica.takesSlot ? sign : 0
-        sum.bytes &+= replica.localSize &* UInt64(truncatingIfNeeded: sign)
-        directoryUsage[replica.info.diskID] = sum == (0, 0) ? nil : sum
+        if let old = volumes.remove(id) { storage.count(old, times: -1) }
     }
 
     /// Traps if the counters or the digest disagree with the replicas; for tests.
     func checkInvariants() {
-        var counted: [String: Int] = [:]
-        for held in volumes.values {
-            counted[LayoutKey.canonical(held.info.diskType), default: 0] += 1
-        }
-        precondition(counted == used, "\(url) counts \(used) volumes, has \(counted)")
+        let held = Dictionary(grouping: volumes.values) { LayoutKey.canonical($0.info.diskType) }
+        let counted = storage.usage.mapValues(\.volumes)
+        let actual = held.mapValues(\.count)
+        precondition(counted == actual, "\(url) counts \(counted) volumes, has \(actual)")
         let bytes = volumes.values.reduce(0) { $0 &+ $1.localSize }
-        precondition(usedBytes.values.reduce(0, &+) == bytes, "\(url) counts other bytes")
+        precondition(
+            storage.usage.values.reduce(0) { $0 &+ $1.bytes } == bytes, "\(url) counts other bytes")
         let terms = volumes.values.map(\.listed.digest) + absences.map { $1.digest(of: $0) }
         precondition(terms.reduce(shards.digest, &+) == digest, "\(url) has another digest")
         precondition(pending.values.allSatisfy { $0 > 0 }, "\(url) makes less than no volume")
-        for type in Set(maxVolumes.keys).union(used.keys) {
+        for type in Set(storage.maxVolumes.keys).union(storage.usage.keys) {
             precondition(free(type) >= 0, "\(url) has less than no room")
         }
     }

@@ -87,7 +87,7 @@ extension Topology {
             copies[layout.diskType] = max(copies[layout.diskType] ?? 0, layout.replication.copies)
         }
         return copies.sorted(by: <).flatMap { type, copies -> [(ServerNode, String)] in
-            let all = sortedServers.filter { $0.maxVolumes[type] != nil }
+            let all = sortedServers.filter { $0.storage.maxVolumes[type] != nil }
             let roomy = all.filter { !$0.roomyDisks(type).isEmpty }
             // If every server has a replica of every volume, no move can help.
             return roomy.count < copies && all.count > copies ? roomy.map { ($0, type) } : []

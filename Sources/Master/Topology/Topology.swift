@@ -424,7 +424,9 @@ extension Topology: ClusterMap {
     }
 
     package func preferredVolumeSize(on server: ServerKey, diskType: String) -> UInt64? {
-        servers.index(forKey: server).flatMap { servers.values[$0].preferredVolumeSize(diskType) }
+        servers.index(forKey: server).flatMap {
+            servers.values[$0].storage.preferredVolumeSize(diskType)
+        }
     }
 
     package func mayAddSlots(on server: ServerKey, diskType: String) -> Bool {

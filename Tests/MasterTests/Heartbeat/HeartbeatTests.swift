@@ -73,7 +73,7 @@ import ReplicaControl
         try await core.take(heartbeat(server, slots: ["": 0, "ssd": 3]), from: link(1))
         #expect(core.topology.slots.max == 11)
         try await core.take(heartbeat(server, slots: ["hdd": .max]), from: link(1))
-        #expect(core.topology.slots.max == ServerNode.slotLimit)
+        #expect(core.topology.slots.max == ServerStorage.slotLimit)
     }
 
     // MARK: Who may join

@@ -237,7 +237,7 @@ extension Advice {
     /// Describes the server's disk types that are nearly full, unless a directory has its own issue.
     func fullDiskReasons(of server: ServerNode) -> [String] {
         guard view.topology.currentProblems(of: server).isEmpty else { return [] }
-        return server.diskSpace.filter { $0.value.share >= HealthIssue.fullShare }
+        return server.storage.diskSpace.filter { $0.value.share >= HealthIssue.fullShare }
             .sorted { $0.key < $1.key }.map { type, space in
                 "\(server.url) has \(Quantity.size(space.free)) of "
                     + "\(Quantity.size(space.total)) free (\(DiskTypeName.shown(type)))"

@@ -36,7 +36,9 @@ struct ClusterSummary {
             .filter { topology.servers.keys(at: $0).isEmpty }.sorted()
         serversUp = up.count
         serversDown = topology.servers.count - up.count + disconnected.count
-        freeBytes = up.flatMap(\.diskSpace.values).reduce(UInt64(0)) { $0.saturatingAdd($1.free) }
+        freeBytes = up.flatMap(\.storage.diskSpace.values).reduce(UInt64(0)) {
+            $0.saturatingAdd($1.free)
+        }
         var bySetting = [LayoutKey: Int]()
         // No upload chooses the setting of a bucket's names.
         for layout in topology.shownLayouts where !CollectionKind(layout.key.collection).holdsNames

@@ -133,7 +133,7 @@ extension ClusterReport.MasterEntry {
 
 extension ClusterReport.ServerEntry {
     fileprivate init(_ server: ServerNode, in topology: Topology, _ peers: PeerVersions) {
-        let disks = server.diskSpace.values
+        let disks = server.storage.diskSpace.values
         self.init(
             address: server.url, dataCenter: server.dataCenter, rack: server.rack,
             volumes: server.volumes.count, maxVolumes: server.slots.max,

@@ -72,8 +72,10 @@ struct ServiceAdvice {
         }
         guard !types.isEmpty else { return nil }
         let reasons = types.sorted().flatMap { type in
-            topology.sortedServers.filter { $0.maxVolumes[type] != nil && $0.free(type) == 0 }
-                .map { $0.whyFull(type) }
+            topology.sortedServers.filter {
+                $0.storage.maxVolumes[type] != nil && $0.free(type) == 0
+            }
+            .map { $0.whyFull(type) }
         }
         return HealthIssue(
             isMet ? .unwritable : .note, "There is no room for a new volume",

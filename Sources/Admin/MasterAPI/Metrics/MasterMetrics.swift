@@ -110,7 +110,7 @@ package struct MasterMetrics: Sendable {
             for server in topology.servers.values where server.slots.max > 0 {
                 // Two servers can claim one address, but a series must not appear twice.
                 guard topology.servers.keys(at: server.url).last == server.key else { continue }
-                let taken = server.maxVolumes.keys.map(server.takenSlots).reduce(0, +)
+                let taken = server.storage.maxVolumes.keys.map(server.takenSlots).reduce(0, +)
                 $0.add(["server": server.url], Double(taken) / Double(server.slots.max))
             }
         }

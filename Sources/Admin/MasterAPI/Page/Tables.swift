@@ -48,7 +48,7 @@ struct DiskRow {
             garbage[LayoutKey.canonical(held.info.diskType), default: 0] &+=
                 held.info.deletedByteCount
         }
-        let types = Set(server.maxVolumes.keys).union(server.diskSpace.keys)
+        let types = Set(server.storage.maxVolumes.keys).union(server.storage.diskSpace.keys)
         let version = peers.servers[server.link.connection] ?? "unknown"
         return (types.isEmpty ? [""] : types).sorted().map { type -> DiskRow in
             var row = DiskRow(url: server.url, place: Self.place(server.dataCenter, server.rack))
@@ -58,9 +58,9 @@ struct DiskRow {
             row.version = version
             row.type = DiskTypeName.shown(type)
             row.freeSlots = server.free(type)
-            row.space = server.diskSpace[type] ?? DiskSpace()
+            row.space = server.storage.diskSpace[type] ?? DiskSpace()
             row.garbage = garbage[type] ?? 0
-            row.volumes = server.used[type] ?? 0
+            row.volumes = server.storage.usage[type]?.volumes ?? 0
             row.shardBytes = server.shardUsage(type).bytes
             return row
         }
