@@ -39,9 +39,13 @@ extension Encoding {
 /// The leader's handling of reported shards; the cluster simulator covers the jobs.
 @Suite(.timeLimit(.minutes(2))) struct ShardTests {
     private let encoding = Encoding.sample(0xA1)
-    private let servers = (0..<6).map { FakeServer("s\($0):1") }
+    private let servers: [FakeServer]
 
-    init() {
+    init() { self.init(slots: 8) }
+
+    private init(slots: Int) {
+        let servers = (0..<6).map { FakeServer("s\($0):1", slots: ["": slots]) }
+        self.servers = servers
         for server in servers {
             server.update {
                 $0.takesDirectives = true
@@ -222,19 +226,18 @@ extension Encoding {
     }
 
     @Test(arguments: [0, 5]) func theDrainOfAMountPointCoversItsDisk(index: Int) async throws {
-        // The empty directory looks like a new disk, whose repair would begin before the drain.
+        // With a free slot anywhere, a job could replace what is on the disk, and so finish its drain.
+        let full = ShardTests(slots: 0)
         try await withMasters(repairs: false) { masters in
-            let core = try await startEncoded(masters)
-            core.disconnected(servers[index].id)
-            // A job that spreads the shards would fill a free slot, and keep the drain running.
+            let core = try await full.startEncoded(masters)
+            core.disconnected(full.servers[index].id)
             let empty = FakeServer("empty:1", slots: ["": 0])
             var report = empty.report
             report.url = "s\(index):1"
             try await core.take(Heartbeat(report), from: ServerLink(empty))
-            // Such a job may have chosen this address while the disk was still there.
-            await settled { core.shared.withLock { $0.leader?.scheduler.running.isEmpty } == true }
             for _ in 0..<2 {
-                #expect(try await core.startDrain(report.url, "/data").state == .away)
+                let drain = try await core.startDrain(report.url, "/data")
+                #expect(drain.state == .away, "\(drain), \(core.topology.catalog[3] as Any)")
             }
             #expect(core.drainReports(try core.requireLeader()).count == 1)
             _ = try await core.stopDrain(report.url, "/data")
