@@ -17,6 +17,7 @@ import Testing
         let service: ClientService
         let faults: [String]
         let problems: [HealthIssue]
+        let notes: [String]
 
         init(_ core: MasterCore) throws {
             let view = ClusterView.of(core)
@@ -25,6 +26,7 @@ import Testing
             service = survey.service.service(beside: issues)
             faults = survey.faults.all.map(\.text)
             problems = issues.filter { $0.effect != .note }
+            notes = issues.filter { $0.effect == .note }.map(\.title)
         }
     }
 
@@ -111,5 +113,34 @@ import Testing
         #expect(status.faults == ["Machine b is disconnected: 5.0 kB have one copy left."])
         core.disconnected(servers[0].id)
         #expect(try Status(core).service.headline == "Gets and puts fail")
+    }
+
+    @Test func getsFailWhileARestartedReplicaNeedsTheMissingOneAsProof() async throws {
+        let cluster = try await ManagedCluster("r", "r", replication: "001")
+        cluster.core.disconnected(cluster.servers[1].id)
+        func reasons(masters: Int) throws -> [String] {
+            let leader = try #require(ClusterView.of(cluster.core).leader)
+            return ServiceCheck(leader, masterCount: masters).service(beside: []).gets.reasons
+        }
+        #expect(try reasons(masters: 3) == [])
+        cluster.servers[0].update { state in
+            if let volume = state.volumes[3] { state.open(volume) }
+        }
+        let reason = "1 volume waits for a missing replica, which may have later changes"
+        await settled { (try? reasons(masters: 3)) == [reason] }
+        #expect(try reasons(masters: 1) == [])
+    }
+
+    @Test func lostMastersAreNotedOnlyWhereS3IsInUse() async throws {
+        let note = "The masters were lost, and unknown buckets give 503"
+        for (wereLost, hasGateway) in [(true, true), (true, false), (false, true)] {
+            let core = try await makeCore()
+            _ = try await join(["a:1"], to: core)
+            if wereLost { LostMasters(core: core).begin() }
+            if hasGateway { try await reportPuts(failures: 0, secondsSinceSuccess: 0, to: core) }
+            let status = try Status(core)
+            #expect(status.notes.contains(note) == (wereLost && hasGateway))
+            #expect(status.problems.isEmpty)
+        }
     }
 }
