@@ -267,6 +267,7 @@ final class FakeServer: VolumeServerPeer {
             status.epoch = directive.epoch
             status.isWitness = true
             status.standby = 0
+            status.goal = activation.goal
             volume.replication = activation.replication ?? volume.replication
         case .standBy(let notice):
             status.phase = .inactive
