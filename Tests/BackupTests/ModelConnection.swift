@@ -272,7 +272,7 @@ extension ModelConnection: RestoreTarget {
 
     func write(
         _ record: @escaping ByteStream, version: UInt8, to id: VolumeID, on node: PeerAddress,
-        overwrites: Bool
+        replacing old: Replaceable
     ) async throws -> Bool {
         try await request {
             let bytes = try await collect(record)
@@ -282,7 +282,10 @@ extension ModelConnection: RestoreTarget {
                 for: volume)
             try receiver.take(Array(bytes.dropFirst(DataSnapshot.headerBytes)))
             let file = try receiver.finish()
-            guard try overwrites || !volume.isLive(file.key) else { return false }
+            let isFree =
+                if try !volume.isLive(file.key) { old != .damage } else { old == .anything }
+            let isDamaged = try volume.isLive(file.key) && !volume.hasIntactFile(file.key)
+            guard isFree || (isDamaged && old != .absence) else { return false }
             try await withCheckedThrowingContinuation { continuation in
                 volume.apply([file]) { continuation.resume(with: $0) }
             }

@@ -17,8 +17,8 @@ extension BlackBox {
                 servers: 2, volume: "-replication=001 -collection=pics -ttl=3d")
             try old.put(one, "first")
             try old.put(two, "")
-            try old.put("1,7000000000eeeeeeee", "far ahead")
-            try old.delete("1,7000000000eeeeeeee")
+            try old.put("1,700000000000eeeeeeee", "far ahead")
+            try old.delete("1,700000000000eeeeeeee")
             #expect(try old.cluster.run("volume grow").code == 0)
             try old.run("backup -collection=pics")
 
@@ -27,12 +27,12 @@ extension BlackBox {
             try new.cluster.start()
             try new.run("restore -disk=ssd", code: 1)
             #expect(try new.run("restore").contains("created, 2 files verified on 2 replicas"))
-            #expect(try [one, two, "1,7000000000eeeeeeee"].map(new.get) == ["first", "", "404"])
+            #expect(try [one, two, "1,700000000000eeeeeeee"].map(new.get) == ["first", "", "404"])
             #expect(try new.master("/vol/replicas").text.contains(#""ttl":"3d""#))
             try new.put(three, "new")
             let fid = try #require(
                 try new.master("/dir/assign").text.firstMatch(of: /"(\d+),(\w+)\w{8}"/))
-            #expect((Int(fid.1) ?? 0) > 2 && (UInt64(fid.2, radix: 16) ?? 0) > 0x70_0000_0000)
+            #expect((Int(fid.1) ?? 0) > 2 && (UInt64(fid.2, radix: 16) ?? 0) > 0x7000_0000_0000)
             #expect(try new.run("restore").contains("2 files verified"))
             #expect(try new.master("/vol/ids?maxVolumeId=4294967295", "POST").status == 400)
         }

@@ -1090,6 +1090,7 @@ paths:
         - $ref: "#/components/parameters/backupDirectory"
         - $ref: "#/components/parameters/backupVolumes"
         - $ref: "#/components/parameters/backupCollection"
+        - {name: host, in: query, description: The machine whose backup is meant. The default is all., schema: {type: string}}
         - $ref: "#/components/parameters/pretty"
       responses:
         "200":

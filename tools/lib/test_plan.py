@@ -176,8 +176,8 @@ def full() -> list[Step]:
             "rules": "Tests/System/clusters/rules.py --only secure,backup,unplaced",
             "copies": "Tests/System/clusters/copies.py --only third_machine,one_host,stored_flag,held_upgrade",
             "backup-advice": "Tests/System/backups/backup_advice.py --only lost_volume,unreadable,rolled_back,vacuumed,changed_file,stale_replica,"
-                             "forgotten,refilled,damaged_backup,reused_id",
-            "backup-reports": "Tests/System/backups/backup_reports.py --only failing,limits,secure",
+                             "racing_client,forgotten,refilled,damaged_backup,reused_id",
+            "backup-reports": "Tests/System/backups/backup_reports.py --only failing,two_hosts,no_http,limits,secure",
             "browsers": "Tests/System/clients/browsers.py --only tokens,proxies,unlisted,outages",
             "chunks": "Tests/System/clients/chunks.py --only damaged,away,flags,listing,unused",
             "trees": "TREE_FILES=300 Tests/System/clients/trees.py",

@@ -27,6 +27,8 @@ package struct ListedVolume: Sendable {
     package internal(set) var unlisted: [Replica] = []
     /// The reason why the volume is not writable, or `nil` if it is.
     package internal(set) var reason: String?
+    /// The replication of a plain copy, set only if the replicas have another, as after an encode.
+    package internal(set) var plainReplication: ReplicaPlacement?
     let limit: UInt64
     var isFullToLeader = false
     var isNearlyFullToLeader: Bool?
@@ -167,6 +169,10 @@ extension AdminSession {
                         message.id,
                         default: ListedVolume(id: message.id, replicas: [], limit: limit)
                     ].add(replica, isUnlisted: message.isUnlisted)
+                    if message.hasPlainReplicaPlacement {
+                        found[message.id]?.plainReplication = ReplicaPlacement(
+                            stored: UInt8(clamping: message.plainReplicaPlacement))
+                    }
                 }
             }
         }

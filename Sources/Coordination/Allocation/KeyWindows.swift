@@ -19,10 +19,10 @@ package struct KeyWindows {
     private var isRefilling = false
     private var usedSinceRefill: UInt64 = 0
     private var lastRefill: ContinuousClock.Instant?
-    /// The largest key that a volume server has reported as in use.
+    /// The largest key that is or may be in use, as a volume server has reported.
     ///
     /// A window that was being reserved when the report arrived may start below this key.
-    private var maxReportedKey: NeedleKey = 0
+    package private(set) var maxReportedKey: NeedleKey = 0
 
     package init() {}
 
@@ -92,7 +92,7 @@ package struct KeyWindows {
     /// Returns whether `window` starts above every key that volume servers have reported as in use.
     package func isUsable(_ window: Range<NeedleKey>) -> Bool { window.lowerBound > maxReportedKey }
 
-    /// Discards all keys up to and including `key`, which a volume server has reported as in use.
+    /// Discards all keys up to and including `key`, which is or may be in use.
     package mutating func skip(through key: NeedleKey) {
         maxReportedKey = max(maxReportedKey, key)
         current = KeyWindows.cut(current, through: key)

@@ -18,6 +18,12 @@ public enum RescueMargins {
     /// largest increase accepted from a heartbeat.
     static let unknownVolumeIDs: ClosedRange<VolumeID> = 1 << 16...1 << 18
 
+    /// The range from which a cluster without a Raft log draws the key after which it assigns.
+    ///
+    /// Two clusters then hardly ever assign the same key. The range lies above the keys that count
+    /// from 1, and far enough below 2^40 that a key keeps its five bytes in a file id.
+    static let firstKeys: ClosedRange<NeedleKey> = 1 << 36...1 << 39
+
     /// The commands that `weed raft recover` appends to the surviving log, because the log may lack
     /// the latest allocations and changes of volumes' members.
     public static var recovery: [[UInt8]] {
@@ -33,11 +39,12 @@ public enum RescueMargins {
     ///
     /// `recoveryNumber` is the new recovery number. Its upper half counts recoveries and adoptions,
     /// including this one. The margins grow with that count, so that the new master starts above
-    /// the ids and keys allocated since the previous adoption.
+    /// the ids and keys allocated since the previous adoption. Masters that have lost the count
+    /// repeat it, so the keys also get a random part. They stay below 2^53, which JSON keeps exact.
     public static func adoption(recoveryNumber: UInt64) -> [[UInt8]] {
         let steps = min(recoveryNumber >> 32, 4000)
         return (0..<steps).map { _ in volumeIDs(MasterState.volumeIDBatch) }
-            + [MasterCommand.raiseKeyCeiling(steps << 40).encoded]
+            + [MasterCommand.raiseKeyCeiling(steps << 41 + .random(in: firstKeys)).encoded]
     }
 
     private static func volumeIDs(_ count: UInt32) -> [UInt8] {

@@ -153,12 +153,7 @@ extension MasterCore {
 
     /// Ensures that no master assigns a key up to and including `key` from now on.
     package func raiseKeys(through key: NeedleKey) async throws(ProposalError) {
-        if key >= shared.withLock({ $0.keyCeiling }) {
-            let result = try await consensus.propose(.raiseKeyCeiling(key))
-            if case .keyCeiling(let ceiling) = result {
-                shared.withLock { $0.keyCeiling = max($0.keyCeiling, ceiling) }
-            }
-        }
+        try await raiseKeyCeiling(above: key)
         let needsKeys = shared.withLock { shared in
             shared.leader?.keys.skip(through: key)
             // The sites of a mirror would keep raising each other's keys if both reserved new ones.

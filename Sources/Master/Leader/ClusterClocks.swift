@@ -27,7 +27,10 @@ package struct ClusterClocks {
     /// Returns the volume servers as references of the leader's time.
     static func references(in topology: Topology) -> [ClockTrust.Reference] {
         topology.servers.values.map {
-            .init(lead: $0.condition.clock.lead, isIndependent: $0.condition.clock.isIndependent)
+            let clock = $0.condition.clock
+            return ClockTrust.Reference(
+                lead: clock.lead, isIndependent: clock.isIndependent,
+                witnessed: WitnessedTime(numbers: clock.witnessed))
         }
     }
 
@@ -40,7 +43,7 @@ package struct ClusterClocks {
         return all.filter { $0.lead != 0 }
     }
 
-    /// Reports unequal clocks and jumps; `own` belongs to this master, which is at `address`.
+    /// Reports unequal clocks, jumps and gaps; `own` belongs to this master, which is at `address`.
     package func issues(own: ClockTrust, at address: String) -> [HealthIssue] {
         let differences = unequal.map {
             "\($0.name) is \(Quantity.time(abs($0.lead))) \($0.lead > 0 ? "ahead of" : "behind") "
@@ -51,7 +54,10 @@ package struct ClusterClocks {
         let jumps =
             (own.jump > 0 ? [("master \(address)", own.jump)] : [])
             + jumped.map { ("volume server \($0.url)", $0.clock.jump) }
-        guard !jumps.isEmpty else { return [] }
+        guard !jumps.isEmpty else {
+            let gaps = servers.map { (server: $0.url, seconds: $0.clock.uncounted) }
+            return [HealthIssue.uncountedTime(gaps)].compactMap(\.self)
+        }
         let volumes = topology?.sortedServers.flatMap { $0.volumes.values.map(\.info) } ?? []
         // A clock that has jumped to the time of the others has most likely been corrected.
         return [

@@ -57,7 +57,9 @@ extension MasterShared {
         let now = ContinuousClock.now
         var conditions = Conditions(
             now: now - (leader?.start ?? now), wallSeconds: WallClock.seconds)
-        conditions.untrustedSeconds = UInt64(clock.state.lag)
+        let trust = clock.state
+        conditions.untrustedSeconds = UInt64(trust.lag)
+        conditions.corrections = trust.time.corrections
         conditions.isWarmingUp = leader?.warmUp.secondsLeft(now: now) != nil
         let time = AdminLocks.now
         conditions.lockHolder = leader?.adminLocks.status(ToolPauses.shellLock, now: time)?.client
@@ -100,6 +102,10 @@ extension MasterShared {
                 in: state.catalog, now: .now),
             site: SiteMemory(
                 term: .random(in: 1 ... .max), followsOutage: leadership.isOutage(at: .now)))
+        // The ids of a lost cluster may be in backups and databases, or on servers that are away.
+        if state.maxVolumeID == 0, state.keyCeiling < configuration.firstKeys.lowerBound {
+            leader.keys.skip(through: .random(in: configuration.firstKeys))
+        }
         // The needle keys reserved at the start of the Raft term are handed out only once. A leader
         // that resumes in the same Raft term reserves new ones.
         if let window = firstKeys, window.term == raftTerm { leader.keys.finishRefill(window.keys) }

@@ -120,6 +120,12 @@ struct ToolView {
                 {
                     message?.isUnlisted = true
                 }
+                // Only these replicas can have a goal, so the rows of the others are not decoded.
+                if filter.marksUnlisted, let status = server.volumes[id]?.status,
+                    status.base != nil || status.goal != nil, let goal = topology.catalog[id]?.goal
+                {
+                    message?.plainReplicaPlacement = UInt32(goal.plainReplication.stored)
+                }
                 return message
             }
             // Without a replication, a size or a time, no tool picks it for a repair or a deletion.

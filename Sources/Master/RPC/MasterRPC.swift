@@ -76,6 +76,7 @@ struct MasterRPC: RPCService {
             $0.wallSeconds = clock.reading.wall
             $0.trustedSeconds = clock.reading.wall - clock.lag
             $0.bootID = TrustedClock.bootID
+            $0.witnessedTime = clock.witnessed.numbers
             $0.directory = core.configuration.directory
             $0.directoryProblem = core.directoryProblem.withLock { $0 } ?? ""
         }

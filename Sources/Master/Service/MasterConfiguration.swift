@@ -107,6 +107,8 @@ public struct MasterConfiguration: Sendable {
     /// The leader skips ids when servers report volumes that this cluster did not create, because
     /// offline servers may hold further volumes with higher ids.
     var unknownVolumeIDs = RescueMargins.unknownVolumeIDs
+    /// The range from which a new cluster draws the key after which it begins to assign.
+    var firstKeys = RescueMargins.firstKeys
     /// The seed for choosing volumes and servers; `nil` uses a random seed.
     ///
     /// Cookies never depend on this seed.

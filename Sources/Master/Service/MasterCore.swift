@@ -144,8 +144,17 @@ package final class MasterCore: Sendable {
         _ = try window.get()
     }
 
-    /// Reserves `count` keys through Raft, above all earlier reservations.
+    /// Commits that no later reservation includes `key` or a smaller one, unless that holds already.
+    func raiseKeyCeiling(above key: NeedleKey) async throws(ProposalError) {
+        guard key >= shared.withLock({ $0.keyCeiling }),
+            case .keyCeiling(let ceiling) = try await consensus.propose(.raiseKeyCeiling(key))
+        else { return }
+        shared.withLock { $0.keyCeiling = max($0.keyCeiling, ceiling) }
+    }
+
+    /// Reserves `count` keys through Raft, above all earlier reservations and all skipped keys.
     func reserveKeys(_ count: UInt64) async throws(ProposalError) -> Range<NeedleKey> {
+        try await raiseKeyCeiling(above: shared.withLock { $0.leader?.keys.maxReportedKey ?? 0 })
         switch try await consensus.propose(.reserveKeys(count: count)) {
         case .keys(let window):
             shared.withLock { $0.keyCeiling = max($0.keyCeiling, window.upperBound) }

@@ -1,5 +1,6 @@
 import Bytes
 import Model
+import Platform
 
 /// When a file with a TTL expires.
 struct Lifetime: Equatable {
@@ -68,6 +69,31 @@ struct Lifetime: Equatable {
         lastSecond = row.expiry
         isExact = false
         seconds = row.expiry - min(row.expiry, row.summary.appendTime / 1_000_000_000)
+    }
+}
+
+extension Volume {
+    /// Returns whether clients find a file expired.
+    package func hasExpired(_ needle: StoredNeedle) -> Bool { hasExpired(Lifetime(needle)) }
+
+    /// Returns whether clients find a file with this lifetime expired.
+    ///
+    /// They go by the wall clock, because an early 404 destroys nothing. The time that the clock
+    /// has skipped does not count, as for a vacuum.
+    func hasExpired(_ lifetime: Lifetime?) -> Bool {
+        guard let lifetime else { return false }
+        let now = wallSeconds
+        // A correction only postpones the end, so the read of a live file takes no lock.
+        guard now > lifetime.lastSecond else { return false }
+        return TrustedTime(seconds: now, corrections: environment.trustedTime.corrections)
+            .isOver(lastSecond: lifetime.lastSecond, lifetime: lifetime.seconds)
+    }
+
+    /// Returns whether a file has expired and will stay so, which makes its delete unnecessary.
+    ///
+    /// A file that a jump of the clock has hidden is served again once the jump is a correction.
+    func staysExpired(_ lifetime: Lifetime?) -> Bool {
+        hasExpired(lifetime) && (environment.clock?.state.jump ?? 0) == 0
     }
 }
 

@@ -111,11 +111,10 @@ struct BareReader {
         case .broken, .changed: return .undecided
         }
         if let cookie, cookie != head.bigEndianWord(at: 0) { return .absent }
-        let lastSecond = Record.lastSecond(
-            ttl: fields.ttl, lastModified: fields.lastModified,
-            fromLastModified: fields.flags.contains(.expiresFromLastModified),
+        let lifetime = Lifetime(
+            ttl: fields.ttl, lastModified: fields.lastModified, flags: fields.flags,
             appendedAt: rest.bigEndianNumber(in: footer + 4..<footer + 12))
-        if let lastSecond, volume.environment.now() / 1_000_000_000 > lastSecond { return .absent }
+        if lifetime != nil, volume.hasExpired(lifetime) { return .absent }
         return .found(length)
     }
 }

@@ -27,7 +27,7 @@ extension Volume {
         var files: [DeletedFile] = []
         for (key, entry) in entries where entry.isDeleted {
             guard let (needle, size) = try generation.data.outline(key, entry),
-                !needle.isExpired(at: wallSeconds)
+                !hasExpired(needle)
             else { continue }
             let appendTime = entry.summary?.appendTime ?? 0
             files.append(

@@ -29,16 +29,15 @@ extension Volume {
             try page(first...NeedleKey.max, limit: limit, withSummaries: false)
         }
         let damage = state.withLock { $0.damage }
-        let now = wallSeconds
         var found = LivePage(isIncomplete: isIncomplete || lostBytes > 0 || hasDoubtfulKeys)
         for (key, entry) in entries where !entry.isDeleted {
             let isDamaged = damage[key] != nil
-            guard let file = try generation.data.describe(key, entry, isDamaged: isDamaged, at: now)
+            guard let file = try generation.data.describe(key, entry, isDamaged: isDamaged)
             else {
                 found.isIncomplete = true
                 continue
             }
-            guard !file.isExpired else { continue }
+            guard !hasExpired(file.lifetime) else { continue }
             found.files.append(
                 LivePage.File(
                     id: FileID(volume: id, key: key, cookie: file.cookie), size: file.size,
@@ -53,16 +52,17 @@ extension DataFile {
     /// Reads what a record's metadata says about its file; returns `nil` if the metadata is
     /// damaged.
     fileprivate func describe(
-        _ key: NeedleKey, _ entry: IndexEntry, isDamaged: Bool, at second: UInt64
-    ) throws(NeedleError) -> (cookie: UInt32, size: UInt64, isChunkManifest: Bool, isExpired: Bool)?
-    {
+        _ key: NeedleKey, _ entry: IndexEntry, isDamaged: Bool
+    ) throws(NeedleError) -> (
+        cookie: UInt32, size: UInt64, isChunkManifest: Bool, lifetime: Lifetime?
+    )? {
         if let row = baseRow(key, entry) {
             guard let cookie = row.knownCookie else { return nil }
-            return (cookie, UInt64(row.header.size), row.isChunkManifest, row.isExpired(at: second))
+            return (cookie, UInt64(row.header.size), row.isChunkManifest, Lifetime(row))
         }
         // The flags of a damaged record are trusted only if the checksum of its metadata is right.
         if isDamaged, try verifiedFrame(of: key, entry)?.isEnvelope != false { return nil }
         guard let (needle, size) = try outline(key, entry) else { return nil }
-        return (needle.cookie, size, needle.isChunkManifest, needle.isExpired(at: second))
+        return (needle.cookie, size, needle.isChunkManifest, Lifetime(needle))
     }
 }

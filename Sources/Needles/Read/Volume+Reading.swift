@@ -133,7 +133,7 @@ extension Volume {
             noteIntact(needle.id, at: entry.offset)
         }
         guard needle.accepts(cookie) else { return false }
-        return needle.ttl.isNone || !needle.isExpired(at: environment.now() / 1_000_000_000)
+        return needle.ttl.isNone || !hasExpired(needle)
     }
 
     /// Returns the newest committed entry of a key, and the index generation that it belongs to.

@@ -82,8 +82,10 @@ extension CommitBatch {
         }
         // The size limit is that of a full replica, so that all members answer alike.
         let isExamined = entry.size <= Self.comparedBytes || change.condition != nil
-        let isExpired = isExamined && row.isExpired(at: volume.wallSeconds)
-        if isExpired, isDelete { throw .notFound(volume.id, key) }
+        let isExpired = isExamined && volume.hasExpired(Lifetime(row))
+        if isExpired, isDelete, volume.staysExpired(Lifetime(row)) {
+            throw .notFound(volume.id, key)
+        }
         guard let condition = change.condition else { return row }
         let exists = !entry.isDeleted && !isExpired
         if exists, old == nil { return nil }

@@ -54,9 +54,18 @@ extension CommitBatch {
             // A needle staged in this batch cannot be read yet, so the caller must retry.
             guard staged[key] == nil else { throw .overloaded(volume.id) }
             let stored = try data.read(key, entry)
-            if !stored.isExpired(at: volume.wallSeconds) { needle = stored }
+            if !volume.hasExpired(stored) { needle = stored }
         }
         guard condition(needle) else { throw .conditionFailed(volume.id, key) }
+    }
+
+    /// Returns whether a file is live, and is not an intact version that a client may just have written.
+    ///
+    /// A client's write never goes to a thin replica's base, so a record there needs no read.
+    func mayBeDamaged(_ key: NeedleKey, _ entry: IndexEntry) -> Bool {
+        guard !entry.isDeleted, staged[key] == nil else { return false }
+        return data.isInBase(entry) || volume.state.withLock { $0.damage[key] != nil }
+            || (try? data.read(key, entry)) == nil
     }
 
     /// Returns a receipt if the write is identical to the stored needle and can be skipped.
@@ -89,13 +98,13 @@ extension CommitBatch {
             recordSize: entry.size, checksum: write.checksum, isUnchanged: true)
     }
 
-    /// Returns whether a file has expired by the local clock, as a read would find.
+    /// Returns whether a file has expired, so that a delete has nothing to do.
     ///
     /// A large file is examined only for a conditional change, to keep plain deletes cheap.
     func isExpired(_ key: NeedleKey, _ entry: IndexEntry, isConditional: Bool) -> Bool {
         guard entry.size > 0, entry.size <= CommitBatch.comparedBytes || isConditional,
             let needle = try? data.read(key, entry)
         else { return false }
-        return needle.isExpired(at: volume.environment.now() / 1_000_000_000)
+        return volume.staysExpired(Lifetime(needle))
     }
 }

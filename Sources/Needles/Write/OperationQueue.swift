@@ -110,6 +110,8 @@ enum Operation: Sendable {
         /// Whether the write should bypass the page cache; see ``CacheBypass``.
         let isUncached: Bool
         let condition: NeedleCondition?
+        /// Whether a file that cannot be read is replaced whatever the condition says.
+        let replacesDamage: Bool
         /// The file's old record, if the write was postponed to read it from a thin replica's base.
         let baseRecord: BaseRecord?
         let completion: @Sendable (Result<WriteReceipt, NeedleError>) -> Void
@@ -117,7 +119,7 @@ enum Operation: Sendable {
         init(
             key: NeedleKey, cookie: UInt32, content: NeedleContent, checksum: UInt32,
             forceSync: Bool, isUncached: Bool = false, condition: NeedleCondition?,
-            baseRecord: BaseRecord? = nil,
+            replacesDamage: Bool = false, baseRecord: BaseRecord? = nil,
             completion: @escaping @Sendable (Result<WriteReceipt, NeedleError>) -> Void
         ) {
             self.key = key
@@ -132,6 +134,7 @@ enum Operation: Sendable {
             self.forceSync = forceSync
             self.isUncached = isUncached
             self.condition = condition
+            self.replacesDamage = replacesDamage
             self.baseRecord = baseRecord
             self.completion = completion
         }

@@ -30,6 +30,19 @@ extension Volume {
                     completion: completion)))
     }
 
+    /// Queues a synced write that replaces a damaged file, or else has to meet `condition`.
+    package func write(
+        _ key: NeedleKey, cookie: UInt32, _ content: NeedleContent,
+        overDamageOr condition: NeedleCondition?,
+        completion: @escaping @Sendable (Result<WriteReceipt, NeedleError>) -> Void
+    ) {
+        let write = Operation.Write(
+            key: key, cookie: cookie, content: content,
+            checksum: content.checksum ?? content.body.checksum, forceSync: true,
+            condition: condition, replacesDamage: true, completion: completion)
+        enqueue(.write(write))
+    }
+
     /// Queues a write, and defers its commit if it is small and needs no sync.
     ///
     /// Deferred writes share one system call. The parameters are those of

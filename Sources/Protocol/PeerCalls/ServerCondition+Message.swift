@@ -5,6 +5,8 @@ package import WireMessages
 extension ServerCondition {
     /// The largest clock difference that is accepted from a server, so that sums cannot overflow.
     private static let clockLimit: Int64 = 1 << 40
+    /// The most numbers of witnessed time that are kept; a longer list is malformed anyway.
+    private static let witnessedLimit = 64
 
     /// Returns the condition after a heartbeat message, which leaves unchanged what it omits.
     ///
@@ -29,6 +31,8 @@ extension ServerCondition {
         new.clock.lead = min(max(message.clockLeadSeconds, -Self.clockLimit), Self.clockLimit)
         new.clock.jump = min(max(message.clockJumpSeconds, 0), Self.clockLimit)
         new.clock.isIndependent = message.isClockIndependent
+        new.clock.uncounted = min(max(message.clockUncountedSeconds, 0), Self.clockLimit)
+        new.clock.witnessed = Array(message.witnessedTime.prefix(Self.witnessedLimit))
         new.savedRecords = message.savedRecords
         new.tierWarnings = Array(message.tierWarnings.prefix(Self.tierWarningLimit))
         return new
@@ -53,6 +57,8 @@ extension ServerCondition {
         message.clockLeadSeconds = clock.lead
         message.clockJumpSeconds = clock.jump
         message.isClockIndependent = clock.isIndependent
+        message.clockUncountedSeconds = clock.uncounted
+        message.witnessedTime = clock.witnessed
         message.savedRecords = savedRecords
         message.tierWarnings = tierWarnings
     }

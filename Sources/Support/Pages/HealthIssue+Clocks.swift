@@ -17,7 +17,7 @@ extension HealthIssue {
         _ jumps: [(String, Int64)], isSuspect: Bool, confirmAt server: String?,
         volumes: [VolumeInfo]
     ) -> HealthIssue {
-        let command = "curl -X POST \(server ?? "<volume server>")/clock/confirm"
+        let command = confirmation(at: server ?? "<volume server>")
         let counts = Dictionary(
             volumes.filter { !$0.ttl.isNone }.map { ($0.id, $0.fileCount) }, uniquingKeysWith: max)
         return HealthIssue(
@@ -30,5 +30,24 @@ extension HealthIssue {
                 + "\(Quantity.count(counts.values.reduce(0, +), "file")) in "
                 + "\(Quantity.count(counts.count, "volume")) with a TTL, and any other file that has "
                 + "one: `\(command)`")
+    }
+
+    /// Returns the note about the volume servers that leave some seconds out of their data's age.
+    package static func uncountedTime(_ all: [(server: String, seconds: Int64)]) -> HealthIssue? {
+        let gaps = all.filter { $0.seconds > 0 }
+        guard let first = gaps.first else { return nil }
+        return HealthIssue(
+            .note, "A clock has skipped over a week: older files and objects expire later",
+            reasons: gaps.map {
+                "volume server \($0.server) does not count \(Quantity.time($0.seconds))"
+            }.limited,
+            remedy:
+                "No machine has seen that time pass. Check the time with `date -u`. If it is wrong, "
+                + "correct it. If it is right, as after a long shutdown, this deletes all that has "
+                + "expired by it, in the whole cluster: `\(confirmation(at: first.server))`")
+    }
+
+    private static func confirmation(at server: String) -> String {
+        "curl -X POST \(server)/clock/confirm"
     }
 }

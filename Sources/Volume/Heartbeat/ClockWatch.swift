@@ -17,6 +17,9 @@ package final class ClockWatch: Sendable {
         var isHolding = false
     }
 
+    /// The seconds to which heartbeats round the witnessed time, so that they seldom change.
+    private static let reportedStep: Int64 = 86400
+
     private let store: VolumeStore
     private let directories: Directories
     private let disk: any Disk
@@ -52,6 +55,8 @@ package final class ClockWatch: Sendable {
         status.lead = abs(lead) > ClockTrust.tolerance ? lead : 0
         status.jump = trust.jump
         status.isIndependent = trust.doubt == 0 && (isElsewhere || trust.isConfirmed)
+        status.uncounted = trust.uncounted
+        status.witnessed = trust.witnessed.rounded(to: Self.reportedStep).numbers
         return status
     }
 
@@ -68,7 +73,9 @@ package final class ClockWatch: Sendable {
             // An answer that was delayed, as by a pause of this process, says nothing about now.
             guard trust.reading.monotonic - asked < ClockTrust.tolerance else { return }
             trust.hear([
-                .init(lead: stated.trusted - trust.reading.wall, isIndependent: isElsewhere)
+                .init(
+                    lead: stated.trusted - trust.reading.wall, isIndependent: isElsewhere,
+                    witnessed: WitnessedTime(numbers: stated.witnessed))
             ])
         }
         guard trust.reading.monotonic - asked < ClockTrust.tolerance else { return }

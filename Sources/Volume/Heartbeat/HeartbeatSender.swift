@@ -73,7 +73,7 @@ extension VolumeService {
             await self.compareClocks()
             await self.clockWatch.record()
             let now = self.store.clock.time
-            self.unconverted.tick(trusting: now.seconds)
+            self.unconverted.tick(trusting: now.secondsBeforeCorrections)
             await self.expiredVolumes.deleteDue(now: now)
             await self.checkMissingVolumes()
             await self.checkDataFiles(dataFiles)

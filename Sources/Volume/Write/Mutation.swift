@@ -35,6 +35,8 @@ package struct Mutation: Sendable {
     static let repeatedHeader: StaticString = "x-change-repeated"
     /// The header that carries ``keepsChunks`` when a delete is forwarded.
     static let keepsChunksHeader: StaticString = "x-change-keeps-chunks"
+    /// The header that carries ``replacesDamage`` when a put is forwarded.
+    static let replacesDamageHeader: StaticString = "x-change-replaces-damage"
     /// The header that carries ``appendedAt``.
     static let appendedHeader: StaticString = "x-change-appended"
 
@@ -45,6 +47,8 @@ package struct Mutation: Sendable {
     package var client: ChangeClient?
     /// The preconditions on the existing file, such as `If-Match`.
     package var conditions: ConditionalRequest?
+    /// Whether a put replaces a damaged file, or one with its own content, in spite of ``conditions``.
+    private(set) var replacesDamage = false
     package var forcesSync = false
     /// Whether a backup brings back a file that no gateway would write again.
     package var repairsBucket = false
@@ -111,6 +115,22 @@ package struct Mutation: Sendable {
         guard let query else { return }
         origin = .client(hops: Forwarding.hops(in: query))
         isRepeated = request.hasHeader(Mutation.repeatedHeader)
+        replacesDamage = conditions != nil && request.hasHeader(Mutation.replacesDamageHeader)
+    }
+
+    /// Restricts a put to the repair of a damaged file, so that it undoes no client's change.
+    ///
+    /// The coordinator's own copy may be intact, so the put's own content passes too.
+    package mutating func restrictToDamage(orAbsence addsMissing: Bool) {
+        guard case .put(let content) = kind else { return }
+        replacesDamage = true
+        conditions = ConditionalRequest()
+        if addsMissing {
+            conditions?.ifNoneMatch = "*"
+        } else {
+            let checksum = content.checksum ?? content.body.checksum
+            conditions?.ifMatch = "\"\(PreparedUpload.eTag(checksum))\""
+        }
     }
 
     var isPut: Bool { if case .put = kind { true } else { false } }
@@ -157,6 +177,11 @@ package struct Mutation: Sendable {
         if case .gateway(let change) = origin { return change.apply(to: volume, completion) }
         if let copy { return copy.apply(to: volume, isRepeated: isRepeated, completion) }
         switch kind {
+        case .put(let content) where replacesDamage:
+            volume.write(
+                id.key, cookie: id.cookie, content,
+                overDamageOr: condition(of: content, isRepeated: true)
+            ) { completion($0.map { ChangeReceipt(checksum: $0.checksum) }) }
         case .put(let content):
             volume.write(
                 id.key, cookie: id.cookie, content, forceSync: forcesSync,

@@ -47,6 +47,7 @@ struct ReplicaRequest: Sendable {
             ("If-Match", conditions?.ifMatch), ("If-None-Match", conditions?.ifNoneMatch),
             ("If-Unmodified-Since", conditions?.ifUnmodifiedSince),
             (Mutation.repeatedHeader.description, mutation.isRepeated ? "true" : nil),
+            (Mutation.replacesDamageHeader.description, mutation.replacesDamage ? "true" : nil),
             (Mutation.keepsChunksHeader.description, mutation.keepsChunks ? "true" : nil),
         ]
         envelope = Envelope(

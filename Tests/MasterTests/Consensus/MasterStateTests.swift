@@ -31,6 +31,17 @@ import Testing
         }
     }
 
+    @Test func adoptionsWithTheSameCountBeginAtDifferentKeys() throws {
+        let ceilings = try (0..<3).map { _ in
+            var state = MasterState()
+            for command in RescueMargins.adoption(recoveryNumber: 1 << 32) {
+                _ = state.apply(try MasterCommand(decoding: command))
+            }
+            return state.keyCeiling
+        }
+        #expect(Set(ceilings).count == 3)
+    }
+
     @Test func thePredecessorIsSetOnce() {
         var state = MasterState()
         #expect(state.apply(.succeed("")) == .refused(.predecessor("")))

@@ -220,6 +220,20 @@ import ReplicaControl
         #expect(memory.state.keyCeiling > 50_000)
     }
 
+    @Test func newClustersBeginAtDifferentKeys() async throws {
+        var firstKeys: Set<NeedleKey> = []
+        for _ in 0..<3 {
+            let memory = MemoryCluster()
+            let core = try await makeCore(state: memory) { $0.firstKeys = RescueMargins.firstKeys }
+            try await core.take(
+                heartbeat(identity("a:1"), volumes: [VolumeInfo(id: 1)]), from: link(1))
+            let key = try await core.assign(assignRequest()).fid.key
+            #expect(key > 1 << 36 && key < 1 << 40 && memory.state.keyCeiling > key)
+            firstKeys.insert(key)
+        }
+        #expect(firstKeys.count == 3)
+    }
+
     @Test func idsFarApartDoNotUseUpTheIDs() async throws {
         let core = try await makeCore()
         let step = VolumeID(1) << 20

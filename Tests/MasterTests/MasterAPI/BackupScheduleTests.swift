@@ -61,6 +61,43 @@ import Testing
         #expect(!all.predate(8))
     }
 
+    /// Returns the schedules after one run a day on each of the hosts that `days` lists.
+    private func schedules(_ days: [[String]]) throws -> BackupSchedules {
+        var all = BackupSchedules(note: [])
+        for (day, hosts) in days.enumerated() {
+            for host in hosts {
+                let start = time(UInt64(24 * day))
+                let run = BackupSchedule.Run(
+                    id: "\(day)\(host)", host: host, started: start, ended: start + 60)
+                try all.add(run, to: .init(directory: "/srv/backup"))
+                all = BackupSchedules(note: all.note)
+            }
+        }
+        return all
+    }
+
+    @Test(arguments: [[["a", "b"]], [["a"], ["a"]]])
+    func `a machine does not hide that another has stopped`(first: [[String]]) throws {
+        let days =
+            first + Array(repeating: ["a", "b"], count: 3) + Array(repeating: ["b"], count: 3)
+        var all = try schedules(days)
+        let now = time(UInt64(24 * (days.count - 1)))
+        let stopped = all.schedules.filter { $0.state(at: now) == .stopped }
+        #expect(stopped.map(all.flags) == ["-dir=/srv/backup -host=a"])
+        try all.forget(.init(directory: "/srv/backup"), host: "a")
+        #expect(all.schedules.map(\.last.host) == ["b"])
+    }
+
+    @Test func `containers with changing names are one schedule`() throws {
+        let all = try schedules((0..<20).map { ["pod\($0)"] })
+        #expect(all.schedules.map(\.interval) == [86_400])
+    }
+
+    @Test func `the hosts of a schedule keep their format`() throws {
+        let file = try #require(Files.read(Repository.fixtures + "/backup/schedules-hosts.json"))
+        #expect(try schedules([["a", "b"], ["a"]]) == BackupSchedules(note: file))
+    }
+
     @Test func `the stored note keeps its format`() throws {
         let file = try #require(Files.read(Repository.fixtures + "/backup/schedules.json"))
         let stored = Array(file.dropLast())

@@ -79,6 +79,7 @@ func withMaster(
     configuration.version = "test"
     configuration.warmUpTimeout = .milliseconds(100)
     configuration.unknownVolumeIDs = 0...0
+    configuration.firstKeys = 0...0
     configuration.extendTimeouts()
     change(&configuration)
     let master = try await MasterService.start(

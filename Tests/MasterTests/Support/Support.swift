@@ -33,6 +33,7 @@ func makeMember(
     configuration.seed = 7
     configuration.warmUpTimeout = .milliseconds(200)
     configuration.unknownVolumeIDs = 0...0
+    configuration.firstKeys = 0...0
     configuration.extendTimeouts()
     change(&configuration)
     let core = MasterCore(

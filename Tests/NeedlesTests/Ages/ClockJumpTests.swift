@@ -29,7 +29,7 @@ private final class Machine: Sendable {
 /// Runs a real volume under a clock that jumps, with restarts and an unreliable witness.
 private struct ClockSimulation {
     enum Bug: CaseIterable {
-        case vacuumTrustsTheClock, restartForgets, correctionsAreIgnored
+        case vacuumTrustsTheClock, restartForgets, correctionsAreIgnored, gapIsBelieved
     }
 
     private static let lifetimes: [UInt64] = [1, 60, 1440, 30 * 1440]
@@ -78,10 +78,13 @@ private struct ClockSimulation {
                 clock.update { $0.hear([.init(lead: lead, isIndependent: true)]) }
             case 7, 8: try restart(isSameBoot: true, error: pick(Self.errors))
             case 9:
-                // Only the wait covers a clock that a reboot has moved ahead.
+                // The clock that a reboot has moved ahead is trusted after the wait, or set right before.
                 let error = machine.time.withLock { $0.error }
                 try restart(isSameBoot: false, error: error + 40 * 86400)
-                machine.advance(ClockTrust.wait / 2)
+                machine.advance(step.isMultiple(of: 2) ? 2 * ClockTrust.wait : ClockTrust.wait / 2)
+                if bug == .gapIsBelieved {
+                    clock.update { $0.learn(WitnessedTime(from: 0, to: $0.reading.wall)) }
+                }
                 if let loss = try vacuum(volume) { return "step \(step): \(loss)" }
                 machine.setError(error)
                 // A server must see the correction. Otherwise a later jump continues the wrong
@@ -182,6 +185,67 @@ private struct ClockSimulation {
         ClockFile.resume(clock, from: [bench.scratch.path], on: PosixDisk(), newest: nil)
         #expect(clock.state.doubt == 10_000)
         #expect(clock.state.memory.numbers.suffix(2) == [1_699_980_000, 90])
+    }
+
+    @Test func theFirstFormatHasWitnessedItsNewestRecord() throws {
+        let bench = Bench()
+        let machine = Machine()
+        let clock = TrustedClock { machine.reading }
+        let line = "1 77 1600000000 500 1599999500 1599999500 1599999500 1599999500\n"
+        try bench.scratch.write("clock.state", Array(line.utf8))
+        for (newest, gap) in [(1_699_990_000, 0), (1_690_000_000, 10_000_000)] as [(UInt64, Int64)]
+        {
+            ClockFile.resume(
+                clock, from: [bench.scratch.path], on: PosixDisk(), newest: newest * 1_000_000_000)
+            #expect(clock.state.uncounted == gap)
+        }
+    }
+
+    @Test func theSecondFormatKeepsGapsUnlessAnotherDirectoryHasWitnessedThem() throws {
+        let benches = [Bench(), Bench()]
+        let machine = Machine()
+        let clock = TrustedClock { machine.reading }
+        let line = "2 77 1699990000 500 1699989500 1699989500 1699989500 1699989500\n"
+        let spans = ["1600000000 1650000000 1690000000 1699990000\n", "1640000000 1699990000\n"]
+        for (bench, spans) in zip(benches, spans) {
+            try bench.scratch.write("clock.state", Array((line + spans).utf8))
+        }
+        let paths = benches.map(\.scratch.path)
+        ClockFile.resume(clock, from: [paths[0]], on: PosixDisk(), newest: nil)
+        try ClockFile.write(clock.state.memory, in: paths[0], on: PosixDisk())
+        ClockFile.resume(clock, from: [paths[0]], on: PosixDisk(), newest: nil)
+        #expect(clock.time.corrections == [.init(end: 1_690_000_000, seconds: 40_000_000)])
+        ClockFile.resume(clock, from: paths, on: PosixDisk(), newest: nil)
+        withExtendedLifetime(benches) { #expect(clock.time.corrections.isEmpty) }
+    }
+
+    @Test(arguments: [false, true]) func clientsAndTheUndoWindowSkipACorrection(isReboot: Bool)
+        throws
+    {
+        let machine = Machine()
+        let clock = TrustedClock { machine.reading }
+        let bench = Bench(clock: { UInt64(machine.reading.wall) * 1_000_000_000 })
+        bench.trustedClock = clock
+        let volume = try bench.create()
+        defer { volume.close() }
+        for key in NeedleKey(1)...2 {
+            try volume.put(key, [1]) { $0.ttl = TimeToLive(minutes: 180) }
+        }
+        let memory = clock.state.memory
+        try volume.put(3, [1])
+        try volume.drop(3)
+        machine.setError(730 * 86400)
+        if isReboot { clock.resume { ClockTrust($0, after: memory, isSameBoot: false) } }
+        #expect(
+            volume.recentDeletes(by: clock.state).within(86400, of: UInt64(machine.reading.wall))
+                .bytes > 0)
+        // A jump hides the file until it is trusted, and the delete must count all the same.
+        try volume.drop(2)
+        machine.advance(2 * ClockTrust.wait)
+        #expect(try volume.get(1) == [1] && volume.get(2) == nil)
+        #expect(try volume.liveFiles(from: 0, limit: 9).files.map(\.id.key) == [1])
+        machine.advance(ClockTrust.wait + 1)
+        #expect(try volume.get(1) == nil)
     }
 
     @Test func aCopyIncludesAFileThatOnlyAWrongClockHasExpired() throws {

@@ -42,6 +42,28 @@ import Testing
         return bench
     }
 
+    @Test func aRepairReplacesDamageButNoChangeOfAClient() throws {
+        let bench = try make()
+        let offsets = try records(bench).map { Int($0.offset) }
+        try bench.scratch.edit("\(bench.name).dat") { bytes in
+            for offset in offsets.prefix(3) { bytes[offset + 60] ^= 1 }
+        }
+        let volume = try bench.open().volume
+        defer { volume.close() }
+        for key in NeedleKey(1)...3 { #expect(throws: NeedleError.self) { try volume.get(key) } }
+        try volume.put(2, [2])
+        try volume.drop(3)
+        let results = (NeedleKey(1)...3).map { key in
+            let done = Completion<Result<WriteReceipt, NeedleError>>()
+            volume.write(
+                key, cookie: 0xc0ffee, NeedleContent(body: .bytes(ByteBuffer(bytes: [UInt8(9)]))),
+                overDamageOr: { _ in false }, completion: { done.complete($0) })
+            return (try? done.wait().get()) != nil
+        }
+        #expect(results == [true, false, false])
+        #expect(try (NeedleKey(1)...3).map { try volume.get($0) } == [[9], [2], nil])
+    }
+
     @Test func everyFieldOfAMiddleRecord() throws {
         let start = 8 + 2 * 128
         for (name, place) in DamageTests.fields {

@@ -77,6 +77,26 @@ import Testing
         }
     }
 
+    @Test func newMastersLearnThatADegradedVolumeWantsTwoCopies() {
+        World.play(racks: [2], repairDelay: .seconds(900)) { world in
+            let id = try world.makeDiskVolume(1, on: [0, 1])
+            try world.loseSecondDisk()
+            try world.perform(.accept(nil), for: id)
+            try world.perform(.degrade(to: world.key(0)), for: id)
+            try world.put(0, in: id, on: 0)
+            for machine in world.machines { machine.stop() }
+            world.recoverMasters(from: MasterState())
+            world.machines[0].start()
+            try world.run(for: 20 * second)
+            try world.put(1, in: id, on: 0)
+            try world.expect(world.register.catalog[id]?.replication.copies == 2, "the setting")
+            world.machines[1].wipe()
+            world.machines[1].start()
+            try world.waitForOrder(id, on: [0, 1])
+            try world.expect(world.machines[0].server?.status(id)?.goal == nil, "no goal any more")
+        }
+    }
+
     @Test func aVolumeIsDegradedBesideADiskThatTakesNoWrites() {
         World.play(racks: [2], repairDelay: .seconds(900)) { world in
             let id = try world.makeDiskVolume(1, on: [0, 1])

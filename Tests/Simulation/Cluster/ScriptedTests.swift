@@ -298,6 +298,27 @@ import Testing
         }
     }
 
+    @Test func aWitnessSavesAVersionThatIsOverwrittenForNoKnownCause() {
+        World.play(racks: [3]) { world in
+            let id = try world.makeVolume(2, on: [0, 1, 2])
+            var versions: [Int] = []
+            for number in 0...1 {
+                guard let server = world.machines[number].server else { return }
+                let operation = world.oracle.begin(id, key: 0, isDelete: false, on: server)
+                server.apply(operation, to: try world.volume(id, on: number)) { _ in }
+                try world.wait(for: "the change") { operation.hasEffect }
+                versions.append(operation.number)
+            }
+            world.machines[2].stop()
+            try world.put(1, in: id, on: 0)
+            try world.expect(
+                world.contents(id, on: 0) == world.contents(id, on: 1), "equal replicas")
+            try world.expect(
+                (0...1).count { world.machines[$0].hasSaved(versions[$0], of: id) } == 1,
+                "the version that has lost")
+        }
+    }
+
     @Test func aRestartedSurvivorIsRepairedOntoALeftoverIfNoServerIsFree() {
         World.play(racks: [3], repairDelay: .seconds(30)) { world in
             let id = try world.makeVolume(1, on: [0, 1])

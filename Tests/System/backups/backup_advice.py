@@ -3,6 +3,7 @@
 
     lost_volume     -replaceLost succeeds under traffic, also when it is repeated or was interrupted
     unreadable      -damaged replaces the damaged files alone, by volume and by file id
+    racing_client   -damaged keeps what a client writes during the repair of that file
     rolled_back     the refused backup leads to -lost, -overwrite of named files and -full
     vacuumed        -lost revives no more files than it has announced
     changed_file    -overwrite of a named file discards that file's version alone
@@ -19,6 +20,7 @@ The binary is WEED_BINARY. The servers use free ports on loopback.
 import contextlib
 import re
 import shutil
+import signal
 import sys
 from pathlib import Path
 
@@ -119,6 +121,34 @@ def unreadable(cluster, ledger):
         follow(cluster, advice(output, "volume verify 1 "), code=1, says=later)
         ledger.change(later, content)
         cluster.run("restore -damaged 1", DIRECTORY)
+    ledger.check()
+
+
+def racing_client(cluster, ledger):
+    large, *small = fids = start(cluster, ledger, files=7, servers=2, replication="001")
+    ledger.change(large, large.encode() + ledger.random.randbytes(40 << 20))
+    cluster.run("backup", DIRECTORY)
+    for server in cluster.servers:
+        data = (path := server.directory / "pics_1.dat").read_bytes()
+        with open(path, "r+b") as file:
+            for fid in fids:
+                file.seek(data.rindex(fid.encode()) + 50)
+                file.write(b"\xff" * 4)
+    cluster.run("restore -damaged", DIRECTORY, *small)
+
+    def written():
+        return sum(int(re.search(r"wchar: (\d+)", Path(f"/proc/{server.pid}/io").read_text())[1]) for server in cluster.servers)
+
+    before, restore = written(), cluster.spawn("restore", "-damaged", DIRECTORY, cluster.master_flag, 1)
+    # Once a server stores the file's first bytes, the restore has judged it.
+    while written() < before + (2 << 20) and restore.poll() is None:
+        pass
+    restore.send_signal(signal.SIGSTOP)
+    try:
+        ledger.change(large, b"newer")
+    finally:
+        restore.send_signal(signal.SIGCONT)
+    cluster.finish(restore)
     ledger.check()
 
 
@@ -302,5 +332,5 @@ def diverged(cluster, ledger):
 
 
 if __name__ == "__main__":
-    run_scenarios("backup-advice", __doc__, [lost_volume, unreadable, rolled_back, vacuumed, changed_file, stale_replica, forgotten,
+    run_scenarios("backup-advice", __doc__, [lost_volume, unreadable, racing_client, rolled_back, vacuumed, changed_file, stale_replica, forgotten,
                                              refilled, damaged_backup, reused_id, diverged], prepare=Ledger)

@@ -3,6 +3,8 @@
 
     failing     status, the page and the metrics show the age and a failing schedule, until it succeeds or is forgotten
     limits      bad reports are refused, and many one-off backups displace no schedule
+    two_hosts   two machines with one path are reported and forgotten separately
+    no_http     with -disableHttp, an encoded volume is saved with its original replication
     elections   backups outlast the death of leaders, and their results a restart of all masters
     reboot      a patient run waits for the master, and then for the volume server
     dead_disk   status offers to restore only saved volumes, and the disk stays with its server at a new address
@@ -13,6 +15,7 @@ The binary is WEED_BINARY. The servers use free ports on loopback. clocks.py che
 """
 
 import contextlib
+import json
 import os
 import shutil
 import signal
@@ -81,6 +84,33 @@ def failing(cluster, ledger):
     follow(cluster, printed_commands(cluster.run("status", code=1, says="it was interrupted"))[1])
     cluster.run("status")
     ledger.check()
+
+
+def two_hosts(cluster, _):
+    port = cluster.free_port()
+    cluster.start(1, flags=[f"-metricsPort={port}"])
+    for run, host in enumerate("abababab"):
+        report(cluster, directory="/backup", run=run, host=host, error="full" * (host == "a"))
+    _, forget = printed_commands(cluster.run("status", code=1, says="The backup to /backup on a has failed"))
+    metrics = cluster.request(port, "/metrics").body.decode()
+    check('host="a"} 1' in metrics and 'host="b"} 0' in metrics, "the metrics do not tell the hosts apart")
+    follow(cluster, forget)
+    cluster.run("status")
+    check(known(cluster)["backup"]["host"] == "b", "the wrong backup is forgotten")
+
+
+def no_http(cluster, ledger):
+    cluster.start(2)
+    (volume,) = cluster.grow("cold", "-count=1", "-replication=000")
+    ledger.fill(volume, 5)
+    cluster.run("volume encode -shards=1+1", volume)
+    check(cluster.row(volume)["replication"] == "001", "the encode has not raised the replication")
+    (master,) = cluster.masters
+    master.kill()
+    master.start([*master.words, "-disableHttp"])
+    cluster.wait("a backup", lambda: cluster.run("backup -dir=backup", volume))
+    saved = {json.loads(path.read_text())["record"]["replication"] for path in cluster.base.glob(f"backup/generations/volumes/{volume}/*.json")}
+    check(saved == {"000"}, f"the volume is saved with the replication {saved}")
 
 
 def limits(cluster, _):
@@ -210,4 +240,4 @@ def standby(cluster, ledger):
 
 
 if __name__ == "__main__":
-    run_scenarios("backup-reports", __doc__, [failing, limits, elections, reboot, dead_disk, secure, standby], prepare=Ledger)
+    run_scenarios("backup-reports", __doc__, [failing, two_hosts, no_http, limits, elections, reboot, dead_disk, secure, standby], prepare=Ledger)

@@ -75,6 +75,14 @@ class Lab(Cluster):
         """Returns the number of uploaded files in the servers' data files."""
         return sum(path.read_bytes().count(b"precious") for node in self.nodes for path in node.directory.glob("*.dat"))
 
+    def reboot(self, *nodes):
+        """Kills processes, and lets them find their next start in another boot of their machine."""
+        for node in nodes:
+            node.kill()
+            for path in node.directory.glob("clock.state"):
+                version, _, rest = path.read_text().split(" ", 2)
+                path.write_text(f"{version} 77 {rest}")
+
     def await_status(self, code, says=""):
         self.wait(f"status {code}", lambda: self.run("status", code=code, says=says))
 
@@ -96,7 +104,7 @@ def ahead_at_start(lab):
 def behind_during_uploads(lab):
     lab.shift("volume", -JUMP)
     lab.begin()
-    lab.store()
+    is_served = lab.store()
     lab.await_status(1, "behind master")
     lab.shift("volume", 0)
     lab.await_status(0)
@@ -104,6 +112,8 @@ def behind_during_uploads(lab):
     lab.servers[0].start()
     time.sleep(ROUNDS)
     check(lab.stored() == 1, "the file is gone")
+    lab.skip(7200)
+    lab.wait("the file", is_served)
 
 
 def behind_for_one_upload(lab):
@@ -182,6 +192,44 @@ def lone_server(lab):
     check(lab.request(lab.volume_port, "/clock/confirm", "POST", b"").status == 200, "the clock was not confirmed")
     lab.wait("the expiry of the volume", lambda: lab.stored() == 1)
     lab.await_status(0)
+
+
+def all_reboot_ahead(lab):
+    """The master trusts the clock that it starts with, but has witnessed nothing."""
+    lab.clock = "all"
+    lab.start(2)
+    is_served = lab.store()
+    lab.store("")
+    lab.reboot(*lab.nodes)
+    lab.shift("all", JUMP)
+    for node in lab.nodes:
+        node.start()
+    lab.await_status(0, "A clock has skipped")
+    lab.skip(7200)
+    lab.await_status(0, "A clock has skipped")
+    lab.run("volume vacuum", "-garbageThreshold=0")
+    time.sleep(ROUNDS)
+    check(is_served() and lab.stored() == 2, "a file is gone")
+    lab.run("status", says=f"curl -X POST {min(server.address for server in lab.servers)}/clock/confirm")
+    check(lab.request(lab.servers[0].port, "/clock/confirm", "POST", b"").status == 200, "the clock was not confirmed")
+    lab.wait("the expiry of the volume", lambda: lab.stored() == 1)
+    lab.wait("the end of the note", lambda: "A clock" not in lab.run("status"))
+
+
+def one_was_off(lab):
+    """Only the second server has seen the time pass, and tells the first through a master that has restarted."""
+    lab.clock = "all"
+    lab.start(1)
+    is_served = lab.store()
+    lab.add(1)
+    lab.reboot(server := lab.servers[0])
+    lab.skip(JUMP)
+    lab.masters[0].kill()
+    lab.masters[0].start()
+    server.start()
+    lab.await_servers()
+    lab.wait("the expiry of the file", lambda: not is_served())
+    lab.wait("the end of the note", lambda: "A clock" not in lab.run("status"))
 
 
 def offline_compaction(lab):
@@ -276,7 +324,7 @@ def mass_delete(lab):
 
 SCENARIOS = {scenario.__name__: scenario for scenario in (
     mass_delete, ahead_at_start, behind_during_uploads, behind_for_one_upload, master_ahead, rules_wait, lone_server, offline_compaction,
-    backup_ahead, backup_stops, shard_timeouts, upload_outlasts_ttl)}
+    all_reboot_ahead, one_was_off, backup_ahead, backup_stops, shard_timeouts, upload_outlasts_ttl)}
 
 
 def main():

@@ -372,7 +372,17 @@ def mirror(lab, random):
         check(lab.request(node.port, "/dir/assign").status == 503, "one copy is written without consent")
         follow(lab, printed_commands(lab.says("To go on with one copy", code=1))[0])
         objects.fill(f"{number}/", 10), objects.change(f"a/{number}", None), node.s3.put(f"more{number}"), lab.ask("/dir/assign")
-        lab.says("Writes go on with one copy", code=1), lab.swap(disk), lab.heals(), objects.verify()
+        lab.says("Writes go on with one copy", code=1)
+        if number:
+            # The volumes of before and after the command remember their second copy without the master's state.
+            node.terminate(), shutil.rmtree(node.directory)
+            lab.offline("raft", "adopt", f"-mdir={node.directory}", f"-from={disks[0].directory}/cluster.json", f"-address={node.address}")
+            node.start(), lab.wait("the objects", lambda: objects.verify() or True)
+            lab.wait("the volumes", lambda: {row["replication"] for row in lab.ask("/vol/replicas")["volumes"]} == {"001"})
+            node.terminate(), disk.unmount(), disk.mount_empty(), node.start()
+        else:
+            lab.swap(disk)
+        lab.heals(), objects.verify()
 
 
 @needs_disks("mkfs.ext4")

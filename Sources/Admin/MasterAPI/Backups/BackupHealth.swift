@@ -23,7 +23,8 @@ struct BackupHealth {
 
     private func issue(of schedule: BackupSchedule, master: String) -> HealthIssue? {
         let state = schedule.state(at: now)
-        let subject = "backup to \(schedule.name.text)"
+        let host = all.distinguishingHost(of: schedule).map { " on \($0)" } ?? ""
+        let subject = "backup to \(schedule.name.text)\(host)"
         let title: String
         switch state {
         case .ok: return nil
@@ -37,12 +38,13 @@ struct BackupHealth {
             schedule.completeAt.map { "last complete run \(ago($0))" } ?? "no run was complete",
         ]
         let flags = "\(schedule.name.flags) -master=\(master.shellWord)"
+        let own = "\(all.flags(of: schedule)) -master=\(master.shellWord)"
         let check = state == .stopped ? "its timer" : "its output for the cause"
         return HealthIssue(
             state.needsAttention ? .attention : .note, title, reasons: reasons,
             remedy:
                 "On that machine, check \(check), and run it again: `weed backup \(flags)`, which "
-                + "prunes as usual. If it is no longer wanted, `weed backup forget \(flags)` ends "
+                + "prunes as usual. If it is no longer wanted, `weed backup forget \(own)` ends "
                 + "this report and deletes no backup.")
     }
 
@@ -64,11 +66,19 @@ struct BackupHealth {
                     guard let number = value(schedule) else { continue }
                     // Prometheus treats an empty label as absent.
                     let collection = schedule.name.collection.map { $0.isEmpty ? "(none)" : $0 }
-                    values.add(
-                        [
-                            "dir": schedule.name.directory, "volume": schedule.name.volumes ?? "",
-                            "collection": collection ?? "",
-                        ], number)
+                    let directory = schedule.name.directory
+                    let volumes = schedule.name.volumes ?? ""
+                    if let host = all.distinguishingHost(of: schedule) {
+                        values.add(
+                            [
+                                "dir": directory, "volume": volumes, "collection": collection ?? "",
+                                "host": host,
+                            ], number)
+                    } else {
+                        values.add(
+                            ["dir": directory, "volume": volumes, "collection": collection ?? ""],
+                            number)
+                    }
                 }
             }
         }

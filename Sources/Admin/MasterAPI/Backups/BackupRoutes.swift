@@ -36,7 +36,10 @@ struct BackupRoutes {
     /// Serves `/vol/backup/forget`.
     func forget(_ parameters: Parameters) async throws(Refusal) -> Reply {
         let name = try name(parameters)
-        return try await change(name, parameters) { all throws(Refusal) in try all.forget(name) }
+        let host = parameters.all("host").first.map { Self.plain($0, limit: Self.wordLimit) }
+        return try await change(name, parameters) { all throws(Refusal) in
+            try all.forget(name, host: host)
+        }
     }
 
     /// Applies `body` to the stored schedules, and commits the result.

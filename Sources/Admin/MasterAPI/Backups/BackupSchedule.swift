@@ -6,9 +6,9 @@ import Model
 /// reports if they stop, which it does not for a backup that was made once. All times are Unix
 /// seconds on the leader.
 struct BackupSchedule: Codable, Sendable, Equatable {
-    /// What identifies a schedule.
+    /// What identifies a schedule, together with its host if that ``isSettled``.
     ///
-    /// The host is no part of it, because a container has a new host name each time.
+    /// The host cannot always count, because a container has a new host name each time.
     struct Name: Codable, Sendable, Equatable {
         var directory: String
         /// The selected ids as in `-volumeId`, and the selected collection.
@@ -62,6 +62,8 @@ struct BackupSchedule: Codable, Sendable, Equatable {
     /// The number of start times that are kept, which is enough to see the weekend's gap in a daily
     /// schedule.
     private static let startLimit = 9
+    /// The number of earlier hosts that are kept, and so of machines that can be told apart at once.
+    private static let hostLimit = 8
     /// For how many seconds the failure of a backup without regular runs is reported.
     private static let oneOffSeconds: UInt64 = 7 * 86_400
 
@@ -74,16 +76,24 @@ struct BackupSchedule: Codable, Sendable, Equatable {
     private var starts: [UInt64] = []
     /// Whether three runs have ever followed each other at similar intervals.
     private(set) var isRegular = false
+    /// The hosts of the runs before the last, or only the last one's once it has recurred.
+    private(set) var earlierHosts: [String]?
 
-    init(_ name: Name, first run: Run) {
+    /// Whether the host has made several runs, which shows that its name is that of a machine.
+    var isSettled: Bool { earlierHosts == [last.host] }
+
+    init(_ name: Name, first run: Run, isSettled: Bool = false) {
         self.name = name
         last = run
+        earlierHosts = isSettled ? [run.host] : nil
         count(run)
     }
 
     mutating func add(_ run: Run) {
         guard run.id != last.id else { return }
         let earlier = last.maxVolumeId ?? 0
+        let hosts = run.host == last.host ? [] : earlierHosts ?? []
+        earlierHosts = Array((hosts + [last.host]).suffix(Self.hostLimit))
         last = run
         // Several disks may take turns at one path, and the one that is away keeps its volumes.
         last.maxVolumeId = run.maxVolumeId.map { max($0, earlier) }

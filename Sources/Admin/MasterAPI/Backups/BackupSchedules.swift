@@ -38,14 +38,20 @@ struct BackupSchedules: Codable, Sendable, Equatable {
 
     /// Records a run, and drops the oldest one-off backups if there is no room.
     mutating func add(_ run: BackupSchedule.Run, to name: BackupSchedule.Name) throws(Refusal) {
-        if let index = schedules.firstIndex(where: { $0.name == name }) {
+        let named = schedules.indices.filter { schedules[$0].name == name }
+        // A host that returns after another one is a second machine, and not the next container.
+        let hasReturned = named.contains { schedules[$0].earlierHosts?.contains(run.host) == true }
+        let own = named.first { schedules[$0].last.host == run.host }
+        if let index = own ?? named.first(where: { !hasReturned && !schedules[$0].isSettled }) {
             schedules[index].add(run)
         } else {
-            schedules.append(BackupSchedule(name, first: run))
+            schedules.append(BackupSchedule(name, first: run, isSettled: hasReturned))
         }
         while schedules.count > Self.limit || note.count > MasterNote.sizeLimit {
-            let kept = [name, newest?.name]
-            let spare = schedules.filter { !$0.isRegular && !kept.contains($0.name) }
+            let newest = newest
+            let spare = schedules.filter {
+                !$0.isRegular && $0 != newest && ($0.name, $0.last.host) != (name, run.host)
+            }
             // Dropping a regular schedule would hide that it has stopped.
             guard let oldest = spare.min(by: { $0.last.ended < $1.last.ended }) else {
                 throw Refusal(
@@ -53,16 +59,29 @@ struct BackupSchedules: Codable, Sendable, Equatable {
                     "the masters have no room for another backup schedule: remove one with "
                         + "`weed backup forget`")
             }
-            schedules.removeAll { $0.name == oldest.name }
+            schedules.removeAll { $0 == oldest }
         }
     }
 
-    /// Removes a schedule, or throws an error that lists the known ones.
-    mutating func forget(_ name: BackupSchedule.Name) throws(Refusal) {
-        guard schedules.contains(where: { $0.name == name }) else {
-            let known = schedules.isEmpty ? "none" : schedules.map(\.name.flags).listed(Self.limit)
-            throw Refusal(406, "no backup to \(name.text) is known; the leader knows: \(known)")
+    /// Returns the host of a schedule if only that tells it from another.
+    func distinguishingHost(of schedule: BackupSchedule) -> String? {
+        schedules.count { $0.name == schedule.name } > 1 ? schedule.last.host : nil
+    }
+
+    /// Returns the flags with which `weed backup forget` selects only this schedule.
+    func flags(of schedule: BackupSchedule) -> String {
+        schedule.name.flags
+            + (distinguishingHost(of: schedule).map { " -host=\($0.shellWord)" } ?? "")
+    }
+
+    /// Removes the schedule of one host or of all, or throws an error that lists the known ones.
+    mutating func forget(_ name: BackupSchedule.Name, host: String? = nil) throws(Refusal) {
+        let kept = schedules.filter { $0.name != name || (host ?? $0.last.host) != $0.last.host }
+        guard kept.count < schedules.count else {
+            let known = schedules.isEmpty ? "none" : schedules.map(flags).listed(Self.limit)
+            let place = name.text + (host.map { " on \($0)" } ?? "")
+            throw Refusal(406, "no backup to \(place) is known; the leader knows: \(known)")
         }
-        schedules.removeAll { $0.name == name }
+        schedules = kept
     }
 }

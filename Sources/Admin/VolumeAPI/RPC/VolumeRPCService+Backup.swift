@@ -55,8 +55,9 @@ extension VolumeRPCService {
         response: RPCWriter<VolumeServerPb_ReadAllNeedlesResponse>, context: ServerContext
     ) async throws {
         for id in request.volumeIds {
+            let volume = try found(id)
             var files = LiveNeedles(
-                try found(id), acceptsOutdated: true, omitsContent: request.withoutData)
+                volume, acceptsOutdated: true, omitsContent: request.withoutData)
             while true {
                 let before = files
                 let (needles, after) = try await run(on: disk(id)) { _ in
@@ -66,9 +67,9 @@ extension VolumeRPCService {
                 files = after
                 guard !needles.isEmpty else { break }
                 // A listing shows the files that can be read, while SeaweedFS's tools get them all.
-                let now = request.withoutData ? WallClock.seconds : 0
+                let listed = needles.filter { !request.withoutData || !volume.hasExpired($0) }
                 try await response.write(
-                    contentsOf: needles.filter { !$0.isExpired(at: now) }.map { needle in
+                    contentsOf: listed.map { needle in
                         var file = VolumeServerPb_ReadAllNeedlesResponse(needle, volume: id)
                         if request.withoutData { file.leaveDataOut() }
                         if !needle.hasContent { file.dataSize = needle.listedSize }

@@ -37,6 +37,8 @@ extension VolumeRPCService {
         if !first.overwrites {
             mutation.conditions = ConditionalRequest()
             mutation.conditions?.ifNoneMatch = "*"
+        } else if first.onlyDamaged {
+            mutation.restrictToDamage(orAbsence: first.addsMissing)
         }
         mutation.forcesSync = true
         mutation.repairsBucket = try await run(on: disk(first.volumeID)) { [key = record.key] in

@@ -222,7 +222,7 @@ struct LocalHealthIssues {
                 "\(name) is \(Quantity.time(abs(clock.lead))) \(side) the leader"
             ])
         }
-        guard clock.jump > 0 else { return nil }
+        guard clock.jump > 0 else { return .uncountedTime([(service.url, clock.uncounted)]) }
         return .clockJump(
             [(name, clock.jump)], isSuspect: false, confirmAt: service.url,
             volumes: service.store.volumes.map(\.info))

@@ -43,7 +43,11 @@ extension BackupSource {
     func trustedTime() async -> TrustedTime {
         guard let stated = await leaderTime() else { return TrustedTime(seconds: 0) }
         return TrustedClock().update {
-            $0.hear([.init(lead: stated.trusted - $0.reading.wall, isIndependent: false)])
+            $0.hear([
+                .init(
+                    lead: stated.trusted - $0.reading.wall, isIndependent: false,
+                    witnessed: WitnessedTime(numbers: stated.witnessed))
+            ])
         }.time
     }
 }

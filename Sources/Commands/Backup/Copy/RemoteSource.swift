@@ -98,8 +98,10 @@ package struct RemoteSource: BackupSource {
             // Lookups leave out the replicas that the leader knows to be stale.
             let current = try await cluster.lookUp(id)
             let replicas = volume.replicas.filter { current.contains($0.node) }
+            var info = volume.info
+            info.replication = volume.plainReplication ?? info.replication
             return VolumeMembers(
-                info: volume.info,
+                info: info,
                 nodes: replicas.sorted { $0.info.files > $1.info.files }.map(\.node))
         }
         guard let volume = try await cluster.client.catalogVolume(id) else { return nil }

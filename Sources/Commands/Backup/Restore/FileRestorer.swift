@@ -180,8 +180,11 @@ struct FileRestorer: Sendable {
             guard options.writes(over: found) else { return found }
             try await prepare()
             if options.isDryRun { return .restored }
-            guard try await send(file, to: node, overwrites: options.overwrites || !isMissing)
-            else {
+            let old: Replaceable =
+                if options.overwrites { .anything } else if isMissing {
+                    .absence
+                } else if found == .missing { .absenceOrDamage } else { .damage }
+            guard try await send(file, to: node, replacing: old) else {
                 return options.overwrites ? .keyInUse : .changed
             }
             let remaining = try await differences(from: needle)
@@ -241,13 +244,14 @@ struct FileRestorer: Sendable {
         return size == needle.recordSize || needle.lastModified == nil || needle.ttl != status.ttl
     }
 
-    /// Writes the file, or returns `false` if a client has written it in the meantime.
-    private func send(_ file: VolumeImage.File, to node: PeerAddress, overwrites: Bool) async throws
+    /// Writes the file, or returns `false` if a client has changed it in the meantime.
+    private func send(_ file: VolumeImage.File, to node: PeerAddress, replacing old: Replaceable)
+        async throws
         -> Bool
     {
         try await target.write(
             { [image = volume.image] in try await image.send([file.range], $0) },
             version: volume.image.version, to: volume.backup.volume, on: node,
-            overwrites: overwrites)
+            replacing: old)
     }
 }

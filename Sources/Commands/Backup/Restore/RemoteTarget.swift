@@ -132,12 +132,14 @@ package struct RemoteTarget: RestoreTarget {
 
     package func write(
         _ record: @escaping ByteStream, version: UInt8, to id: VolumeID, on node: PeerAddress,
-        overwrites: Bool
+        replacing old: Replaceable
     ) async throws -> Bool {
         let head = VolumeServerPb_RestoreFileRequest.with {
             $0.volumeID = id
             $0.version = UInt32(version)
-            $0.overwrites = overwrites
+            $0.overwrites = old != .absence
+            $0.onlyDamaged = old == .damage || old == .absenceOrDamage
+            $0.addsMissing = old == .absenceOrDamage
         }
         return try await !cluster.channels.call(node, timeout: VolumeTransfer.timeout) { client in
             try await client.clientStreaming(VolumeServerPb_Restore.restoreFile) { requests in

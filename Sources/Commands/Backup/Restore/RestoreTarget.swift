@@ -7,6 +7,11 @@ package import ReplicaControl
 /// A producer of bytes, which passes them in pieces to the closure that it is given.
 package typealias ByteStream = @Sendable (([UInt8]) async throws -> Void) async throws -> Void
 
+/// What a restored file may take the place of, at the moment when the server writes it.
+package enum Replaceable: Sendable {
+    case absence, damage, absenceOrDamage, anything
+}
+
 /// The cluster operations that a restore needs.
 package protocol RestoreTarget: ArrivalAccess {
     /// The leader's address, for messages.
@@ -38,10 +43,9 @@ package protocol RestoreTarget: ArrivalAccess {
     ) async throws
     /// Writes a raw record of format `version` to all members, through the server `node`.
     ///
-    /// Returns `false` if the file exists and was not replaced. A file is replaced only if
-    /// `overwrites` is set.
+    /// Returns `false` if nothing was written, because the server found something else than `old`.
     func write(
         _ record: @escaping ByteStream, version: UInt8, to id: VolumeID, on node: PeerAddress,
-        overwrites: Bool
+        replacing old: Replaceable
     ) async throws -> Bool
 }

@@ -23,9 +23,13 @@ struct ForgetBackupCommand: Previewable {
     let admin: AdminFlags
     let directory: String
     let scope: ScopeFlags
+    let host: String
 
     init(_ flags: FlagReader) {
         directory = flags.path("dir", default: ".", "The backup directory.")
+        host = flags.commandLineOnly {
+            $0.value("host", default: "", "Only this machine's, if several use the path.")
+        }
         admin = AdminFlags(flags)
         scope = ScopeFlags(flags)
     }
@@ -46,7 +50,7 @@ struct ForgetBackupCommand: Previewable {
                     .backups
                 let isKnown = (known ?? []).contains {
                     $0.directory == name["directory"] && $0.volumes == name["volumes"]
-                        && $0.collection == name["collection"]
+                        && $0.collection == name["collection"] && (host.isEmpty || $0.host == host)
                 }
                 guard isKnown else { throw CommandFailure("the leader knows no such backup") }
                 return "would be forgotten"
@@ -55,7 +59,9 @@ struct ForgetBackupCommand: Previewable {
     }
 
     func run() throws {
-        let name = BackupReporter.name(directory: directory, scope: try scope.scope())
+        let name =
+            BackupReporter.name(directory: directory, scope: try scope.scope())
+            + (host.isEmpty ? [] : [("host", host)])
         try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
             guard try await cluster.postToLeader("/vol/backup/forget", name) else {
                 throw CommandFailure(

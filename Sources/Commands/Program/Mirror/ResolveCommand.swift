@@ -17,8 +17,8 @@ struct ResolveCommand: Previewable {
             After a forced promotion, -keepUploads brings the old primary's unshipped uploads to the new one, \
             unless the file has changed there too, and only lists its deletes. The old primary then becomes the \
             standby. On a standby, it gives back disputed files. -keep also applies the deletes, and on a standby \
-            it brings back deleted volumes. Each version that loses is first saved: this site's in conflicts/ \
-            and the primary's in replaced/. -dryRun lists every file.
+            it brings back the deleted volumes that you name. Each version that loses is first saved: this site's \
+            in conflicts/ and the primary's in replaced/. -dryRun lists every file.
             """, DryRun.option(ResolveCommand.init))
 
     private let admin: AdminFlags
@@ -124,11 +124,13 @@ struct ResolveCommand: Previewable {
                     + "this site, switch over to it with \(command("mirror promote")), and run "
                     + command("bucket undelete -within=2d \(bucket)"))
         }
-        for (bucket, ids) in summary.unnamed.sorted(by: { $0.key < $1.key }) {
-            lines.append(
-                "bucket \(bucket) stays deleted; to bring it back, add its volumes to this command: "
-                    + ids.sorted().map { "\($0)" }.joined(separator: " "))
-        }
+        lines += summary.unnamed.map { bucket, ids in
+            let advice =
+                bucket.map { "bucket \($0) stays deleted; to bring it back, add its volumes" }
+                ?? "deleted volumes stay deleted; to bring them back, add their ids"
+            return "\(advice) to this command: "
+                + ids.sorted().map { "\($0)" }.joined(separator: " ")
+        }.sorted()
         if !summary.returning.isEmpty {
             lines.append(
                 "volume \(summary.returning.ranges): deleted on this site, but still in use on the primary"

@@ -110,6 +110,16 @@ package struct VolumeRow: Sendable, Hashable {
         for directory in members { self[directory] = .member }
     }
 
+    /// What the members have to store beside their own replication setting, to outlive the masters.
+    ///
+    /// A member that takes changes alone has the setting `000`, however many copies are wanted.
+    package var goal: ProtectionGoal? {
+        guard encodings.listed.isEmpty, mode == .single, replication.copies > 1 else {
+            return encodings.goal
+        }
+        return ProtectionGoal(.server, plainReplication: replication)
+    }
+
     /// The directories of former members, whose changes the current members are presumed to have.
     package var formerMembers: [DirectoryID] {
         replicas.filter { [.excluded, .redundant, .retired].contains($0.role) }.map(\.directory)
@@ -190,12 +200,19 @@ extension VolumeRow {
     package mutating func abandonCreation() { stage = .deleted }
 
     /// Begins the adoption of a volume that servers report; a lone replica needs no wait for others.
-    package init(discovered info: VolumeInfo, members: [DirectoryID], epoch: Epoch) {
+    ///
+    /// `goal` is the ``goal`` that such a replica has stored.
+    package init(
+        discovered info: VolumeInfo, members: [DirectoryID], epoch: Epoch,
+        goal: ProtectionGoal? = nil
+    ) {
         self.init(info, stage: .adopting, mode: .compatibility, members: members)
         self.epoch = epoch
         if replication.copies == 1, self.members.count == 1 {
             stage = .established
             mode = .single
+            replication = goal?.plainReplication ?? replication
+            resizeAtOnce()
         }
     }
 

@@ -119,7 +119,9 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
             .map(\.directory).filter { legacyMembership.include($0, of: info.id) }
         return VolumeRow(
             discovered: info, members: (legacyMembership.members[info.id] ?? []) + admitted,
-            epoch: observed.map { ReplicaEvidence.newestEpoch($0, authority: authority) }.max() ?? 0
+            epoch: observed.map { ReplicaEvidence.newestEpoch($0, authority: authority) }.max()
+                ?? 0,
+            goal: observed.first { $0.base == nil && admitted.contains($0.directory) }?.status?.goal
         )
     }
 

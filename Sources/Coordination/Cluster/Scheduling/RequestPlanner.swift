@@ -192,7 +192,11 @@ struct RequestPlanner<Map: ClusterMap> {
         job.collection = row.collection
         job.diskType = row.diskType
         job.steps = [.record(.put(row)), step]
-        if keys.count > 1 { job.steps.append(.reconfigure(MemberChange())) }
+        // The last disk needs no epoch, but only an activation stores how many copies are wanted.
+        let isOnLastDisk = keys.allSatisfy { (try? connected($0))?.isDiskServer == true }
+        if keys.count > 1 || (isOnLastDisk && row.goal != nil) {
+            job.steps.append(.reconfigure(MemberChange()))
+        }
         return job
     }
 

@@ -1,6 +1,6 @@
 import Allocation
 package import Model
-import Platform
+package import Platform
 import ReplicaControl
 
 package struct SchedulerSettings: Sendable {
@@ -62,8 +62,11 @@ package struct Conditions: Sendable {
     package var wallSeconds: UInt64
     /// How much of ``wallSeconds`` is in doubt, and must not count towards a volume's age.
     package var untrustedSeconds: UInt64 = 0
+    /// The time that the leader's clock has skipped, which does not count toward an expiry.
+    package var corrections: [TrustedTime.Correction] = []
     var trustedTime: TrustedTime {
-        TrustedTime(seconds: wallSeconds - min(wallSeconds, untrustedSeconds))
+        TrustedTime(
+            seconds: wallSeconds - min(wallSeconds, untrustedSeconds), corrections: corrections)
     }
     /// Whether the new leader is still waiting for known servers to reconnect.
     package var isWarmingUp = false

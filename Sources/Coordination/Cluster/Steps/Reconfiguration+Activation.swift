@@ -30,7 +30,7 @@ extension Reconfiguration {
         try await activate(members.map(\.replica), in: epoch) { member in
             Activation(
                 mode: row.mode, replication: setting,
-                peers: urls.filter { $0 != member.server.url }, goal: row.encodings.goal,
+                peers: urls.filter { $0 != member.server.url }, goal: row.goal,
                 currentFor: currentFor, recordsEveryChange: row.resumption?.awaitsMerge == true)
         }
     }

@@ -132,7 +132,7 @@ struct Reconfiguration: Sendable {
         if case .unknown(let reason) = verdict {
             warnOfOverwrite(of: fence.members, by: content.source, reason)
         }
-        let reconciled = try await reconcile(fence, to: content)
+        let reconciled = try await reconcile(fence, to: content, isInDoubt: verdict != .explained)
         try await install(
             reconciled, after: fence,
             digest: content.source.isIncomplete ? nil : content.source.digest,
@@ -425,7 +425,11 @@ struct Reconfiguration: Sendable {
     // MARK: 3. Reconcile
 
     /// Reconciles the replicas with `content`, and returns those that now match it.
-    private func reconcile(_ fence: Fence, to content: ContentChoice.Content)
+    ///
+    /// If the content `isInDoubt`, any other witness may be the one that is right.
+    private func reconcile(
+        _ fence: Fence, to content: ContentChoice.Content, isInDoubt: Bool = false
+    )
         async throws(StepError) -> [Fenced]
     {
         let fenced = fence.replicas
@@ -451,7 +455,8 @@ struct Reconfiguration: Sendable {
             let others = fenced.filter {
                 ![source.directory, target.directory].contains($0.directory)
             }
-            try await mirror([source] + others, on: target, isMerged: isMerged, in: epoch)
+            let mayBeRight = isMerged || (isInDoubt && target.replica.isWitness)
+            try await mirror([source] + others, on: target, mayBeRight: mayBeRight, in: epoch)
         }
         // Without a witness every member is needed, so start over if one restarted or is
         // unreachable.
@@ -486,8 +491,9 @@ struct Reconfiguration: Sendable {
         return staying.count >= quorum || change.drop.isEmpty || change.permitsFewer
     }
 
+    /// Gives `target` the content of the first source; a member that `mayBeRight` saves what it loses.
     private func mirror(
-        _ sources: [Fenced], on target: Fenced, isMerged: Bool, in epoch: Epoch
+        _ sources: [Fenced], on target: Fenced, mayBeRight: Bool, in epoch: Epoch
     ) async throws(StepError) {
         let source = sources[0].replica
         let replica = target.replica
@@ -506,7 +512,7 @@ struct Reconfiguration: Sendable {
         let mirror = Reconciliation(
             .mirror, sources: sources.compactMap { $0.replica.peer(fence: epoch) },
             savesDisplaced: target.isIncomplete
-                || (isMember && (isMerged || !source.isWitness || mayBeForeign)))
+                || (isMember && (mayBeRight || !source.isWitness || mayBeForeign)))
         try await job.reconcile(replica, by: mirror, in: epoch)
     }
 

@@ -12,8 +12,8 @@ package struct Resolver {
         /// The site's uploads go to the primary, where no file is deleted and no deleted volume
         /// returns.
         case keepUploads
-        /// The site's deletes go to the primary too, and so do a standby's copies of deleted
-        /// volumes.
+        /// The site's deletes go to the primary too, and so do a standby's copies of the deleted
+        /// volumes that are named.
         case keep
         /// The site's changes are given up.
         case discard
@@ -46,8 +46,8 @@ package struct Resolver {
         package var undeleted: [VolumeID] = []
         /// The buckets among them.
         package var undeletedBuckets: Set<BucketName> = []
-        /// The volumes of the buckets that the primary has deleted, which return only if they are named.
-        package var unnamed: [BucketName: Set<VolumeID>] = [:]
+        /// The volumes that the primary has deleted, by bucket, which return only if they are named.
+        package var unnamed: [BucketName?: Set<VolumeID>] = [:]
         /// The volumes that the site has deleted, and whose files the primary still has.
         package var returning: [VolumeID] = []
         /// The buckets whose volumes have differed.
@@ -210,9 +210,7 @@ package struct Resolver {
     private func mayCopyWhole(_ id: VolumeID) -> Bool {
         switch views[1].holding(of: id, ignoringCopies: true) {
         case .missing, .open: options.keeps
-        case .deleted(let row):
-            options.choice == .keep && !isFenced
-                && !(options.volumes.isEmpty && CollectionKind(row.collection) != .files)
+        case .deleted: options.choice == .keep && !isFenced && !options.volumes.isEmpty
         case .unavailable: false
         }
     }
@@ -331,10 +329,10 @@ package struct Resolver {
             isWhole = false
         case .deleted(let other) where options.choice == .keepUploads && other.matches(row):
             return false
-        // The command of the way back must not revive a bucket if it is run a second time.
+        // The command of the way back must not revive anything if it is run a second time.
         case .deleted(let other)
-        where options.volumes.isEmpty && bucket != nil && other.matches(row):
-            if let bucket { summary.unnamed[bucket.name, default: []].insert(id) }
+        where options.keeps && options.volumes.isEmpty && other.matches(row):
+            summary.unnamed[bucket?.name, default: []].insert(id)
             return false
         case .missing where isForeign, .deleted where isForeign: canCopy = false
         case .missing, .deleted:

@@ -90,7 +90,7 @@ package struct Activation: Sendable, Hashable {
     package var replication: ReplicaPlacement?
     /// `host:port` of the other members.
     package var peers: [String]
-    /// The goal to store, if the volume is encoded.
+    /// The goal to store, if the volume is encoded or degraded.
     package var goal: ProtectionGoal?
     /// The ``DirectiveReply/currentFor`` of the witness whose content the members have.
     package var currentFor: Duration

@@ -8,13 +8,16 @@ package struct StatedTime: Sendable, Hashable {
     package let trusted: Int64
     /// Identifies the master's machine; 0 if it is unknown.
     package let bootID: UInt64
+    /// The `WitnessedTime.numbers` of the cluster; empty if the master does not state them.
+    package let witnessed: [Int64]
 
     /// Returns `nil` if `wall` is no time, as from a peer that states none.
-    package init?(wall: Int64, trusted: Int64, bootID: UInt64) {
+    package init?(wall: Int64, trusted: Int64, bootID: UInt64, witnessed: [Int64] = []) {
         guard wall > 0, wall < Self.limit else { return nil }
         self.wall = wall
         self.trusted = min(max(trusted, 0), wall)
         self.bootID = bootID
+        self.witnessed = witnessed
     }
 }
 
@@ -26,6 +29,10 @@ package struct ClockStatus: Sendable, Hashable {
     package var jump: Int64 = 0
     /// Whether its agreement proves the leader's time, because it is trusted in its own right.
     package var isIndependent = false
+    /// The seconds of gaps and long jumps, which do not count toward the age of its earlier data.
+    package var uncounted: Int64 = 0
+    /// Its `WitnessedTime.numbers`; empty if it does not state them.
+    package var witnessed: [Int64] = []
 
     package init() {}
 }

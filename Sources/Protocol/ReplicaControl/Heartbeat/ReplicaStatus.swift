@@ -82,7 +82,7 @@ package struct ReplicaStatus: Sendable, Hashable {
     package var hasUsedEpochs = false
     /// The other members of the stored epoch; an activation in compatibility mode leaves none.
     package var peers = PeerSummary()
-    /// The goal of the last activation; `nil` for a plain volume.
+    /// The goal of the last activation; `nil` for a plain volume that is not degraded.
     package var goal: ProtectionGoal?
     /// The last epoch in which the replica was a member, plus the catalog's id; 0 if none is
     /// stored.

@@ -38,10 +38,11 @@ package enum FailureDomain: UInt8, Sendable, CaseIterable, Comparable, CustomStr
     }
 }
 
-/// What an operator has asked of an encoded volume; its members store it, to outlive the masters.
+/// What an operator has asked of an encoded or degraded volume; its members store it, to outlive
+/// the masters.
 package struct ProtectionGoal: Sendable, Hashable {
     package let domain: FailureDomain
-    /// The replication setting that a decode restores.
+    /// The replication setting that a decode restores, or that a degraded volume wants.
     package let plainReplication: ReplicaPlacement
 
     package init(_ domain: FailureDomain, plainReplication: ReplicaPlacement) {

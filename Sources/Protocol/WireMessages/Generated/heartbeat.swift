@@ -75,6 +75,8 @@ public struct MasterPb_Heartbeat: WireMessage {
     public var hasNetworkID: Bool { _networkID != nil }
     public mutating func clearNetworkID() { _networkID = nil }
     private var _networkID: String?
+    public var witnessedTime: [Int64] = []
+    public var clockUncountedSeconds: Int64 = 0
     public var problems: [MasterPb_DirectoryProblem] = []
     public var savedRecords: [String: UInt32] = [:]
     public var requestCount: UInt64 = 0
@@ -145,6 +147,8 @@ public struct MasterPb_Heartbeat: WireMessage {
         case 1022: try reader.read(&hostID)
         case 1023: try reader.read(&readKeyMarks)
         case 1024: try reader.read(&_networkID)
+        case 1025: try reader.read(&witnessedTime)
+        case 1026: try reader.read(&clockUncountedSeconds)
         case 1040: try reader.read(&problems)
         case 1050: try reader.read(&savedRecords)
         case 1060: try reader.read(&requestCount)
@@ -209,6 +213,8 @@ public struct MasterPb_Heartbeat: WireMessage {
         writer.write(1022, hostID)
         writer.write(1023, readKeyMarks)
         writer.write(1024, _networkID)
+        writer.write(1025, witnessedTime)
+        writer.write(1026, clockUncountedSeconds)
         writer.write(1040, problems)
         writer.write(1050, savedRecords)
         writer.write(1060, requestCount)
@@ -404,6 +410,13 @@ public struct MasterPb_VolumeInformationMessage: WireMessage {
     private var _replicaStatus: VolumeServerPb_ReplicaStatus?
     public var isMarkedReadOnly = false
     public var isUnlisted = false
+    public var plainReplicaPlacement: UInt32 {
+        get { _plainReplicaPlacement ?? 0 }
+        set { _plainReplicaPlacement = newValue }
+    }
+    public var hasPlainReplicaPlacement: Bool { _plainReplicaPlacement != nil }
+    public mutating func clearPlainReplicaPlacement() { _plainReplicaPlacement = nil }
+    private var _plainReplicaPlacement: UInt32?
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -429,6 +442,7 @@ public struct MasterPb_VolumeInformationMessage: WireMessage {
         case 1002: try reader.read(&_replicaStatus)
         case 1003: try reader.read(&isMarkedReadOnly)
         case 1004: try reader.read(&isUnlisted)
+        case 1005: try reader.read(&_plainReplicaPlacement)
         default: reader.keep()
         }
     }
@@ -454,6 +468,7 @@ public struct MasterPb_VolumeInformationMessage: WireMessage {
         writer.write(1002, _replicaStatus)
         writer.write(1003, isMarkedReadOnly)
         writer.write(1004, isUnlisted)
+        writer.write(1005, _plainReplicaPlacement)
     }
 }
 

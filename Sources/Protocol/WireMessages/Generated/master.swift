@@ -940,6 +940,7 @@ public struct MasterPb_GetMasterConfigurationResponse: WireMessage {
     public var isSurvey = false
     public var reachedDirectories: [UInt64] = []
     public var unreachedMasters: [UInt64] = []
+    public var witnessedTime: [Int64] = []
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -967,6 +968,7 @@ public struct MasterPb_GetMasterConfigurationResponse: WireMessage {
         case 1013: try reader.read(&isSurvey)
         case 1014: try reader.read(&reachedDirectories)
         case 1015: try reader.read(&unreachedMasters)
+        case 1016: try reader.read(&witnessedTime)
         default: reader.keep()
         }
     }
@@ -994,6 +996,7 @@ public struct MasterPb_GetMasterConfigurationResponse: WireMessage {
         writer.write(1013, isSurvey)
         writer.write(1014, reachedDirectories)
         writer.write(1015, unreachedMasters)
+        writer.write(1016, witnessedTime)
     }
 }
 

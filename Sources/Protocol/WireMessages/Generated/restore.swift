@@ -16,6 +16,8 @@ public struct VolumeServerPb_RestoreFileRequest: WireMessage {
     public var version: UInt32 = 0
     public var overwrites = false
     public var record: [UInt8] = []
+    public var onlyDamaged = false
+    public var addsMissing = false
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -24,6 +26,8 @@ public struct VolumeServerPb_RestoreFileRequest: WireMessage {
         case 2: try reader.read(&version)
         case 3: try reader.read(&overwrites)
         case 4: try reader.read(&record)
+        case 5: try reader.read(&onlyDamaged)
+        case 6: try reader.read(&addsMissing)
         default: reader.keep()
         }
     }
@@ -32,6 +36,8 @@ public struct VolumeServerPb_RestoreFileRequest: WireMessage {
         writer.write(2, version)
         writer.write(3, overwrites)
         writer.write(4, record)
+        writer.write(5, onlyDamaged)
+        writer.write(6, addsMissing)
     }
 }
 

@@ -33,10 +33,13 @@ package struct ClockTrust: Sendable, Equatable {
         package var lead: Int64
         /// Whether it is on another machine and does not doubt its own clock.
         package var isIndependent: Bool
+        /// What it knows to have been witnessed; `nil` if it does not say.
+        package var witnessed: WitnessedTime?
 
-        package init(lead: Int64, isIndependent: Bool) {
+        package init(lead: Int64, isIndependent: Bool, witnessed: WitnessedTime? = nil) {
             self.lead = lead
             self.isIndependent = isIndependent
+            self.witnessed = witnessed
         }
     }
 
@@ -53,7 +56,10 @@ package struct ClockTrust: Sendable, Equatable {
     private var proven: Int64?
     /// The offset of the earliest reference, as last heard.
     private var referenceOffset: Int64?
+    /// The jumps of this machine's clock, which no witness takes back.
     private var corrections: [TrustedTime.Correction] = []
+    /// The time that has been seen to pass, which leaves out a jump that is not trusted yet.
+    package private(set) var witnessed: WitnessedTime
 
     /// Starts by trusting the clock, or only as far as `reached`, a time known to have passed.
     package init(_ now: Reading, reached: Int64? = nil) {
@@ -61,12 +67,24 @@ package struct ClockTrust: Sendable, Equatable {
         steady = now
         anchor = now.offset
         lowest = now.offset
+        witnessed = WitnessedTime(from: now.wall, to: now.wall)
         proven = reached.flatMap { now.wall - $0 > Self.tolerance ? $0 - now.monotonic : nil }
     }
 
     /// The time by which data may be destroyed.
     package var time: TrustedTime {
-        TrustedTime(seconds: UInt64(clamping: reading.wall - lag), corrections: corrections)
+        let gaps = witnessed.gaps
+        return TrustedTime(
+            seconds: UInt64(clamping: reading.wall - lag),
+            corrections: gaps.isEmpty
+                ? corrections : (corrections + gaps).sorted { $0.end < $1.end }
+        )
+    }
+
+    /// The length of the gaps and long jumps, which do not count toward the age of earlier data.
+    package var uncounted: Int64 {
+        time.corrections.map { Int64(clamping: $0.seconds) }
+            .filter { $0 > WitnessedTime.longestDowntime }.reduce(0, +)
     }
 
     /// How far the trusted time is behind the wall clock.
@@ -95,8 +113,10 @@ package struct ClockTrust: Sendable, Equatable {
             steady = now
             isConfirmed = false
         }
+        let elapsed = now.monotonic - reading.monotonic
         reading = now
         lowest = min(lowest, now.offset)
+        witnessed.advance(to: now.wall - jump, after: max(0, elapsed))
         if jump > 0, abs(now.offset - anchor) <= Self.tolerance { acceptJump() }
         guard now.monotonic - steady.monotonic >= Self.wait, !isContradicted else { return }
         accept()
@@ -114,11 +134,15 @@ package struct ClockTrust: Sendable, Equatable {
     package mutating func hear(_ references: [Reference]) {
         guard let earliest = references.map(\.lead).min() else { return }
         referenceOffset = reading.offset + earliest
+        for other in references.compactMap(\.witnessed) { learn(other) }
         guard !isContradicted, reading.monotonic - steady.monotonic >= Self.settling,
             references.contains(where: { $0.isIndependent && abs($0.lead) <= Self.tolerance })
         else { return }
         accept()
     }
+
+    /// Takes over what others have witnessed.
+    package mutating func learn(_ other: WitnessedTime) { witnessed.add(other) }
 
     /// Trusts the clock and all stored times on an operator's word, until a reference objects.
     package mutating func confirm() {
@@ -127,6 +151,7 @@ package struct ClockTrust: Sendable, Equatable {
         proven = nil
         referenceOffset = nil
         corrections = []
+        witnessed = WitnessedTime(from: 0, to: reading.wall)
         isConfirmed = true
     }
 
@@ -144,7 +169,17 @@ package struct ClockTrust: Sendable, Equatable {
     }
 
     private mutating func add(correction seconds: Int64, end: Int64) {
-        corrections.append(.init(end: UInt64(clamping: end), seconds: UInt64(clamping: seconds)))
+        if seconds > WitnessedTime.longestDowntime {
+            // This machine has not seen the time that it skips, so it must not vouch for it. Its
+            // spans begin anew, and their gaps stay as corrections.
+            for gap in witnessed.gaps { append(gap) }
+            witnessed = WitnessedTime(from: reading.wall, to: reading.wall)
+        }
+        append(.init(end: UInt64(clamping: end), seconds: UInt64(clamping: seconds)))
+    }
+
+    private mutating func append(_ correction: TrustedTime.Correction) {
+        corrections.append(correction)
         guard corrections.count > Self.correctionLimit else { return }
         let first = corrections.removeFirst()
         corrections[0] = .init(
@@ -158,6 +193,8 @@ extension ClockTrust {
     package struct Memory: Sendable, Equatable {
         /// The magnitude that no number reaches, so that sums of them cannot overflow.
         private static let limit: Int64 = 1 << 48
+        /// How many witnessed seconds may go unsaved, and so seem part of a gap after a reboot.
+        private static let unsavedSeconds: Int64 = 3600
 
         fileprivate var reading: Reading
         fileprivate var anchor, lowest: Int64
@@ -166,15 +203,18 @@ extension ClockTrust {
         /// The offset of the earliest reference, or the clock's if there is none.
         fileprivate var referenceOffset: Int64
         fileprivate var corrections: [TrustedTime.Correction]
+        package var witnessed: WitnessedTime
 
-        /// The stored form, as `docs/internals/format.md` describes it.
+        /// The stored form of all but ``witnessed``, as `docs/internals/format.md` describes it.
         package var numbers: [Int64] {
             [reading.wall, reading.monotonic, anchor, lowest, proven, referenceOffset]
                 + corrections.flatMap { [Int64(clamping: $0.end), Int64(clamping: $0.seconds)] }
         }
 
         /// Decodes ``numbers``; returns `nil` if they are malformed.
-        package init?(numbers: [Int64]) {
+        ///
+        /// All time counts as ``witnessed`` up to the reading, or up to `reached` if that is later.
+        package init?(numbers: [Int64], reached: Int64 = 0) {
             guard (6...6 + 2 * ClockTrust.correctionLimit).contains(numbers.count),
                 numbers.count.isMultiple(of: 2), numbers.allSatisfy({ $0.magnitude < Self.limit })
             else { return nil }
@@ -183,6 +223,7 @@ extension ClockTrust {
             lowest = numbers[3]
             proven = numbers[4]
             referenceOffset = numbers[5]
+            witnessed = WitnessedTime(from: 0, to: max(reading.wall, min(reached, Self.limit - 1)))
             corrections = stride(from: 6, to: numbers.count, by: 2).map {
                 .init(
                     end: UInt64(clamping: numbers[$0]), seconds: UInt64(clamping: numbers[$0 + 1]))
@@ -194,18 +235,21 @@ extension ClockTrust {
             anchor = trust.anchor
             lowest = trust.lowest
             corrections = trust.corrections
+            witnessed = trust.witnessed
             proven = min(trust.proven ?? .max, reading.offset)
             referenceOffset = trust.referenceOffset ?? reading.offset
         }
 
-        /// Returns whether the two differ in more than the passing of time.
+        /// Returns whether the two differ in more than the passing of a short time.
         package func differs(from other: Memory) -> Bool {
             let offsets = [reading.offset, anchor, lowest, proven, referenceOffset]
             let others = [
                 other.reading.offset, other.anchor, other.lowest, other.proven,
                 other.referenceOffset,
             ]
+            let step = Self.unsavedSeconds
             return corrections != other.corrections
+                || witnessed.rounded(to: step) != other.witnessed.rounded(to: step)
                 || zip(offsets, others).contains { abs($0 - $1) > ClockTrust.tolerance }
         }
     }
@@ -222,6 +266,8 @@ extension ClockTrust {
             anchor = memory.anchor
             lowest = memory.lowest
             corrections = memory.corrections
+            witnessed = memory.witnessed
+            reading = before
             if before.offset - memory.proven > Self.tolerance { proven = memory.proven }
             if abs(before.offset - memory.referenceOffset) > Self.tolerance {
                 referenceOffset = memory.referenceOffset
@@ -232,6 +278,8 @@ extension ClockTrust {
         let lag = before.offset - min(memory.lowest, memory.proven, memory.referenceOffset)
         self.init(now, reached: before.wall - lag)
         corrections = memory.corrections
+        witnessed = memory.witnessed
+        witnessed.resume(at: now.wall)
         // The restart may have corrected a clock that had been set back, or was behind a reference.
         let behind = max(before.offset, memory.anchor, memory.referenceOffset) - memory.lowest
         if behind > Self.tolerance { add(correction: behind, end: now.wall) }

@@ -3,7 +3,7 @@
 /// The wall clock can be wrong in both directions. ``ClockTrust`` therefore provides a time that has
 /// certainly been reached, and the corrections by which stored times may be too early.
 package struct TrustedTime: Sendable, Equatable {
-    /// A forward correction of the clock.
+    /// A forward correction of the clock, or a gap in the ``WitnessedTime``.
     ///
     /// Times that were stored before it came from a slow clock, and may be too early by up to
     /// `seconds`.
@@ -39,17 +39,18 @@ package struct TrustedTime: Sendable, Equatable {
         return latest
     }
 
+    /// The time for data whose start is unknown, so that every correction may have come after it.
+    package var secondsBeforeCorrections: UInt64 {
+        seconds - min(seconds, corrections.reduce(0) { $0 + $1.seconds })
+    }
+
     /// Returns whether data has certainly expired.
     ///
     /// - Parameters:
     ///   - lastSecond: The last second of the data's life, by the clock that dated the data.
     ///   - lifetime: The length of that life in seconds, or `nil` if it is unknown.
     package func isOver(lastSecond: UInt64, lifetime: UInt64?) -> Bool {
-        guard let lifetime else {
-            // The start is unknown, so every correction may have come after it.
-            let allCorrections = corrections.reduce(0) { $0 + $1.seconds }
-            return seconds > lastSecond + allCorrections
-        }
+        guard let lifetime else { return secondsBeforeCorrections > lastSecond }
         let storedStart = lastSecond - min(lifetime, lastSecond)
         return seconds > latest(storedStart) + lifetime
     }

@@ -451,6 +451,22 @@ import Testing
         #expect(promoted.updated(in: after) { $0.findings.damagedFiles = 1 }.largestKey == 7)
     }
 
+    @Test func aDeletedVolumeReturnsOnlyIfItIsNamed() {
+        play(catching: [:]) { m, files in
+            // A process would end the time for which the standby keeps the volume.
+            m.killProcesses()
+            m.ledger.deletedVolumes.insert(1)
+            try m.expect(m.a.world.submit(.delete, 1))
+            try m.run(for: 10 * second)
+            try m.resolve(m.b)
+            try m.expect(!m.a.fileVolumes.contains(1) && m.b.fileVolumes.contains(1))
+            try m.resolve(m.b, volumes: [1])
+            m.startProcess()
+            try m.awaitSync()
+            try m.expect(m.a.fileVolumes.contains(1) && files.allSatisfy(m.hasLastVersion))
+        }
+    }
+
     @Test func aStandbyRemembersDeletedVolumesWithoutItsPrimary() {
         play(catching: [:]) { m, _ in
             m.ledger.deletedVolumes.insert(1)
