@@ -151,6 +151,8 @@ extension ModelConnection: BucketAccess {
     {
         throw ClientFailure("the model has no gateway")
     }
+
+    func expiryWarning(for objects: ObjectSelection) -> String? { nil }
 }
 
 extension ModelConnection: RestoreTarget {

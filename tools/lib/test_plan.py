@@ -229,7 +229,7 @@ def full() -> list[Step]:
             "s3-verdicts": "Tests/System/s3/s3_verdicts.py --only reboot,no_leader",
             "s3-console": "Tests/System/s3/s3_console.py --only brief,origin,names",
             "s3-admin": "Tests/System/s3/s3_admin.py --only keys,revocation,key_file,hints,generations,one_line",
-            "s3-rewind": "Tests/System/s3/s3_rewind.py --only objects,losses,damaged,stored",
+            "s3-rewind": "Tests/System/s3/s3_rewind.py --only objects,losses,damaged,beside,stored",
         }),
     ]
 

@@ -43,8 +43,13 @@ package struct ChangeReceipt: Sendable {
     package var checksum: UInt32
     /// The size that a delete removed; `nil` if the file was not there.
     package var deletedSize: UInt64?
+    /// The manifest that a client's put has overwritten on this server.
+    package var replaced: ReplacedManifest?
 
-    package init(checksum: UInt32 = 0, deletedSize: UInt64? = nil) {
+    package init(
+        checksum: UInt32 = 0, deletedSize: UInt64? = nil, replaced: ReplacedManifest? = nil
+    ) {
+        self.replaced = replaced
         self.checksum = checksum
         self.deletedSize = deletedSize
     }

@@ -132,7 +132,17 @@ struct BucketDirectory {
                 .unavailable,
                 "volume \(id), with the names of bucket \(bucket), is not ready: see `weed status`")
         }
-        return locate(id)
+        var reply = locate(id)
+        reply.formerMembers = formerMembers(of: id)
+        return reply
+    }
+
+    /// Returns the servers whose replicas may have a part of the history that the members lack.
+    private func formerMembers(of id: VolumeID) -> [String]? {
+        let servers = (ReplicaSet(id, in: topology)?.replicas ?? [])
+            .filter { ($0.role == .excluded || $0.role == nil) && !$0.hasVanished }
+            .compactMap { $0.server?.url ?? topology.catalog.directories[$0.directory]?.url }
+        return servers.isEmpty ? nil : servers
     }
 
     private static func lackOfNames(_ bucket: BucketName) -> String {

@@ -5,6 +5,7 @@ import BucketMessages
 import Locks
 import Log
 import Model
+import Platform
 import ReplicaControl
 
 /// Carries out the requests of S3 gateways on the leader.
@@ -22,6 +23,7 @@ struct BucketRequests {
         do {
             try await core.awaitCatalog()
             reply = try await perform(request)
+            reply.time = core.clock.time.seconds
         } catch {
             reply.failure = error as? BucketError ?? BucketError(.unavailable, "\(error)")
         }

@@ -51,6 +51,8 @@ public struct NeedleContent: Sendable {
     /// This is for a change that another replica has stored already, and whose refusal would leave
     /// its outcome open.
     package var mayOverdraw = false
+    /// Whether the receipt tells of a chunk manifest that the write replaces.
+    package var reportsManifest = false
     /// The raw fields of a copied record, stored instead of `name`, `mime` and `pairs` if present.
     var verbatim: VerbatimFields?
 
@@ -190,4 +192,6 @@ public struct WriteReceipt: Sendable, Equatable {
     public let checksum: UInt32
     /// Whether nothing was written because an identical needle already existed.
     public let isUnchanged: Bool
+    /// The file that was overwritten, if it may be a manifest and the content `reportsManifest`.
+    package var replaced: ReplacedManifest?
 }

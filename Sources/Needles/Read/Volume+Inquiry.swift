@@ -59,21 +59,29 @@ extension Volume {
     package func isChunkManifest(
         _ key: NeedleKey, cookie: UInt32, acceptsOutdated: Bool = false
     ) throws(NeedleError) -> Bool {
-        guard let (generation, entry) = try locateRepairing(key, onlyCurrent: !acceptsOutdated),
-            !entry.isDeleted,
-            entry.size > 4, generation.data.version > 1
+        guard let (generation, entry) = try locateRepairing(key, onlyCurrent: !acceptsOutdated)
         else { return false }
-        if let row = generation.data.baseRow(key, entry) {
+        return try generation.data.isChunkManifest(key, cookie: cookie, entry)
+    }
+}
+
+extension DataFile {
+    /// Returns whether an entry's record is a chunk manifest with this cookie; reads only its flags.
+    func isChunkManifest(_ key: NeedleKey, cookie: UInt32, _ entry: IndexEntry) throws(NeedleError)
+        -> Bool
+    {
+        guard !entry.isDeleted, entry.size > 4, version > 1 else { return false }
+        if let row = baseRow(key, entry) {
             return row.isChunkManifest && row.header.cookie == cookie
         }
         let head = try readBuffer(
-            generation.data.file, at: entry.offset, count: RecordHeader.length + 4)
+            file, at: entry.offset, count: RecordHeader.length + 4)
         guard let header = RecordHeader(head, at: 0), header.id == key, header.cookie == cookie,
             let length = head.getInteger(at: RecordHeader.length, as: UInt32.self),
             UInt64(length) + 4 < UInt64(entry.size)
         else { return false }
         let place = entry.offset + UInt64(RecordHeader.length) + 4 + UInt64(length)
-        let flags = try readBuffer(generation.data.file, at: place, count: 1)
+        let flags = try readBuffer(file, at: place, count: 1)
         guard let bits = flags.getInteger(at: 0, as: UInt8.self) else { return false }
         return Record.Flags(rawValue: bits).contains(.chunkManifest)
     }

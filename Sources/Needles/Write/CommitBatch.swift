@@ -176,8 +176,13 @@ struct CommitBatch: ~Copyable {
         try markHistory(.witnessed)
         let size = try append(write, replacing: old?.entry)
         mustSync = mustSync || write.forceSync
-        let receipt = WriteReceipt(
+        var receipt = WriteReceipt(
             recordSize: size, checksum: write.checksum, isUnchanged: false)
+        if write.content.reportsManifest, let old, let new = staged[write.key] {
+            receipt.replaced = ReplacedManifest(
+                write.key, cookie: write.cookie, from: old.entry, to: new.entry, in: data,
+                of: volume, writtenEnd: start)
+        }
         pending.append(.write(write, receipt))
     }
 

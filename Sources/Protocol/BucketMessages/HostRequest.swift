@@ -5,7 +5,7 @@ package import Model
 package struct HostRequest: Sendable {
     package enum Operation: Sendable {
         case read(NeedleKey)
-        /// Reads a record only if the server's trusted clock shows that it is older than this.
+        /// Reads a record only if the server's trusted clock shows that its date is longer ago than this.
         case readOlder(NeedleKey, seconds: UInt32)
         /// Replaces the record that has the tag `expected`; `nil` stands for no record.
         case change(NeedleKey, expected: UInt64?, new: NameRecord?)
@@ -80,7 +80,8 @@ package struct HostRequest: Sendable {
     /// Whether the server may add what the gateway would have to ask for next.
     ///
     /// A `read` may then also return the bytes of a small object. A `change` that expects no record
-    /// may return the present one, and is not applied in that case.
+    /// may return the present one, and is not applied in that case. A `scanDeleted` may return, as
+    /// its bytes, how many nanoseconds ago each record was deleted.
     package var anticipates = false
 
     package init(_ operation: Operation, in volume: VolumeID, of bucket: BucketName) {

@@ -98,6 +98,10 @@ package struct LeaderReply: Sendable, Codable {
     package var volume: VolumeID
     /// The servers of the volume, in the same order for all gateways.
     package var servers: [String]
+    /// In the response to `find`, the servers of the excluded and unlisted replicas, if there are any.
+    package var formerMembers: [String]?
+    /// A Unix second that the leader's trusted clock has reached.
+    package var time: UInt64?
     package var key: NeedleKey = 0
     package var cookie: UInt32 = 0
     package var buckets: [String] = []

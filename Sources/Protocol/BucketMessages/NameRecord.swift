@@ -7,6 +7,8 @@ package struct NameRecord: Sendable, Equatable {
     package enum Kind: UInt8, Sendable {
         case object, openUpload
         /// A completion has taken the upload, which can then never be aborted.
+        ///
+        /// A note of chunks has this kind too, because a sweep has to remove it like an ended upload.
         case closedUpload
         case part, descriptor, seal, runningSweep, finishedSweep, configuration
 
@@ -38,7 +40,7 @@ package struct NameRecord: Sendable, Equatable {
     package var properties: [ObjectHeader] = []
     /// The chunks of the content, in its order.
     package var extents: [Extent] = []
-    /// The extents of a part's earlier versions, which a completion may have read.
+    /// The extents of a part's earlier versions, which a completion may have read, or those of a note.
     package var replaced: [Extent] = []
 
     package init(_ kind: Kind, tag: UInt64, modified: UInt64) {

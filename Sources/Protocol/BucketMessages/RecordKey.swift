@@ -18,6 +18,9 @@ package enum RecordKey {
     package static let configuration: NeedleKey = (1 << 63) + 3
 
     package static let uploads: ClosedRange<NeedleKey> = ((1 << 63) + (1 << 14))...((3 << 62) - 1)
+    /// The first keys of ``uploads``, where gateways note the chunks that a crash would leave unused.
+    package static let notes: ClosedRange<NeedleKey> =
+        uploads.lowerBound...((1 << 63) + (1 << 38) - 1)
     package static let objects: ClosedRange<NeedleKey> = (3 << 62)...NeedleKey.max
     package static let uploadsAndObjects = uploads.lowerBound...objects.upperBound
 

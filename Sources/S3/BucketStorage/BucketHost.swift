@@ -112,14 +112,12 @@ package final class BucketHost: Sendable {
             }
             return self.reply(with: record, to: request)
         case .readOlder(let key, let seconds):
-            // The age counts from the latest time at which the record can really have been stored.
-            reply.records = try await environment.run(in: volume) { [now = trustedTime()] in
-                guard let needle = try volume.record(key),
-                    now.latest(needle.appendedAtNanoseconds / 1_000_000_000) + UInt64(seconds)
-                        < now.seconds
-                else { return [] }
-                return [try NameRecord(stored: needle)]
-            }
+            // The append time would not do, because tags, catch-ups and restores renew it.
+            let now = trustedTime()
+            guard let found = try await record(key, in: volume),
+                now.latest(found.modified / 1000) + UInt64(seconds) < now.seconds
+            else { break }
+            reply.records = [found]
         case .change(let key, let expected, let new):
             if request.anticipates, expected == nil, let present = try await record(key, in: volume)
             {
@@ -143,7 +141,9 @@ package final class BucketHost: Sendable {
                 try await settle(parts, of: read, in: volume)
             }
         case .scanDeleted(let keys, let prefix, let since):
-            return try await scan(keys, in: volume) { try $0.deleted(prefix: prefix, since: since) }
+            return try await scan(keys, in: volume) { [environment] in
+                try $0.deleted(prefix: prefix, since: since) { environment.wallClock }
+            }
         case .scanDamaged(let keys): return try await scan(keys, in: volume) { try $0.damaged() }
         case .discard(let key):
             try await apply(BucketChange(damagedRecord: key, in: volume.id), to: volume, submit)
@@ -263,9 +263,14 @@ package final class BucketHost: Sendable {
 
     /// Throws unless a name that the replica lacks does not exist.
     private func requireNames(for request: HostRequest, in volume: Volume) async throws {
-        if try await environment.run(in: volume, { try volume.isLive(BucketName.markerKey) }) {
-            return
+        let (isEmpty, hasDescriptor) = try await environment.run(in: volume) {
+            // The descriptor comes last, because records follow it at once.
+            let first = try volume.liveKeys(in: 0...NeedleKey.max, limit: 2)
+            return (
+                first.keys.isEmpty && first.next == nil, try volume.isLive(BucketName.markerKey)
+            )
         }
+        if hasDescriptor { return }
         // Without its descriptor, the volume serves only the requests that create one.
         switch request.operation {
         case .read(RecordKey.descriptor), .change(RecordKey.descriptor, _, _):
@@ -276,6 +281,11 @@ package final class BucketHost: Sendable {
             throw BucketError(.nameTaken, "collection \(volume.collection) has ordinary files")
         case _ where replicas.site.obeyed.role == .standby:
             throw BucketError(.notCurrent, "bucket \(request.bucket) has yet to arrive")
+        case _ where isEmpty:
+            throw BucketError(
+                .notCurrent,
+                "the creation of bucket \(request.bucket) is unfinished: if that lasts, create it again"
+            )
         default:
             throw BucketError(
                 .failed,

@@ -1,4 +1,5 @@
 import BucketMessages
+import Bytes
 import Model
 import Needles
 
@@ -18,7 +19,9 @@ struct RecordScan {
     }
 
     /// Returns the records of names with a prefix that were deleted since a Unix second.
-    func deleted(prefix: [UInt8], since: UInt64) throws -> HostReply {
+    ///
+    /// The reply's bytes have the age of each delete at the Unix nanosecond `now`.
+    func deleted(prefix: [UInt8], since: UInt64, now: () -> UInt64) throws -> HostReply {
         // The index has the times of deletes only once it has fingerprints. The state beyond the
         // limit tells where the next page begins.
         if volume.digest == nil { try volume.prepareFingerprints() }
@@ -27,7 +30,7 @@ struct RecordScan {
         let recent = states.prefix(Self.limit).filter {
             $0.isDeleted && $0.appendTime / 1_000_000_000 >= since
         }
-        return try collect(
+        var reply = try collect(
             (recent.map(\.key), states.dropFirst(Self.limit).first?.key), prefix: prefix
         ) { key in
             do {
@@ -37,6 +40,14 @@ struct RecordScan {
                 return nil
             }
         }
+        let time = now()
+        let found = Set(reply.keys)
+        for state in recent where found.contains(state.key) {
+            // A delete that is dated in the future follows a wrong clock, and counts as old.
+            reply.bytes.writeInteger(
+                state.appendTime <= time ? time - state.appendTime : UInt64.max)
+        }
+        return reply
     }
 
     /// Returns the keys of the records that cannot be read.

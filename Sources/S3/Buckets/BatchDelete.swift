@@ -86,18 +86,16 @@ package struct BatchDelete: Sendable {
     /// Removes the records, and deletes the chunks of those that are known to be gone.
     private func remove(_ plans: [Plan]) async throws -> [Removal.Outcome] {
         guard !plans.isEmpty else { return [] }
-        let undeleted = bucket.cache.undeleted
-        let total = plans.reduce(0) { $0 + $1.extents.chunkCount }
-        var uncertain = 0
-        await undeleted.beginBatch(of: total, in: bucket)
-        defer { undeleted.endBatch(of: total, uncertain: uncertain, in: bucket) }
+        let loose = await bucket.cache.notes.announce(plans.flatMap(\.extents), in: bucket)
         let outcomes = try await send(plans.map(\.removal))
         var unused: [Extent] = []
         for (plan, outcome) in zip(plans, outcomes) {
             if outcome == .acknowledged { unused += plan.extents }
-            if outcome == .unknown { uncertain += plan.extents.chunkCount }
+            if outcome == .unknown { bucket.cache.notes.leave(plan.extents, in: bucket) }
         }
-        for lane in unused.batches(of: unused.count / Self.window + 1) { bucket.free(Array(lane)) }
+        for lane in unused.batches(of: unused.count / Self.window + 1) {
+            bucket.free(Array(lane), of: loose)
+        }
         return outcomes
     }
 

@@ -51,7 +51,9 @@ package final class BucketCache: Sendable {
     private static let cleanupLimit = 16_384
 
     package let settings: BucketSettings
-    package let undeleted = UndeletedChunks()
+    let undeleted = UndeletedChunks()
+    let notes = ChunkNotes()
+    let clock = RecordClock()
     private let state = Mutex(State())
 
     package init(_ settings: BucketSettings) { self.settings = settings }
@@ -68,6 +70,7 @@ package final class BucketCache: Sendable {
 
     @discardableResult
     func note(_ reply: LeaderReply, for subject: Subject, now: Duration) -> Place {
+        if let time = reply.time { clock.hear(leaderTime: time, now: now) }
         let place = Place(volume: reply.volume, servers: reply.servers, checkedAt: now)
         state.withLock { state in
             if state.places.count >= Self.entryLimit { state.places = [:] }
@@ -171,12 +174,21 @@ package final class BucketCache: Sendable {
 
     // MARK: Cleanups
 
+    /// Brings up to date what the buckets' sweeps know of the chunks that this gateway may leave.
+    package func storeLeftovers(in environment: any BucketEnvironment, isStopping: Bool = false)
+        async
+    {
+        // A note goes only after the failed deletes of its chunks have been counted.
+        await undeleted.store(environment, self, isStopping: isStopping)
+        await notes.store(environment, self)
+    }
+
     /// Waits briefly for the deletions that go on after their request's response, and leaves the rest to a sweep.
     package func awaitCleanups(in environment: any BucketEnvironment) async {
         let stores = state.withLock { $0.finalStores }
         await wait(in: environment) { state.withLock { $0.cleanups == 0 } }
         environment.spawn {
-            await self.undeleted.store(environment, self, isStopping: true)
+            await self.storeLeftovers(in: environment, isStopping: true)
             self.state.withLock { $0.finalStores += 1 }
         }
         await wait(in: environment) { state.withLock { $0.finalStores > stores } }

@@ -25,7 +25,7 @@ package struct BucketConfiguration: Sendable {
         }
         try await bucket.records.update(RecordKey.configuration, seen: Self(of: bucket).record) {
             old in
-            var new = bucket.environment.newRecord(.configuration)
+            var new = bucket.newRecord(.configuration)
             new.properties = (old?.properties ?? []).filter { $0.name != name }
             if let text { new.properties.append(ObjectHeader(name, text)) }
             return new.properties.isEmpty ? nil : new

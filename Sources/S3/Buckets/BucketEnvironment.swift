@@ -21,7 +21,7 @@ package protocol BucketEnvironment: Sendable {
     func compute(over bytes: Int, _ work: () -> Void) async
     /// Monotonic time, which goes on while the machine is suspended.
     var now: Duration { get }
-    /// Unix milliseconds, on which no deletion depends.
+    /// Unix milliseconds, which may be wrong; see ``RecordClock``.
     var wallClock: UInt64 { get }
     func random() -> UInt64
 }
@@ -36,6 +36,8 @@ package struct BucketSettings: Sendable {
     package var leastPart: UInt64 = 5 << 20
     /// The most files that a sweep has in memory; it reads the names once for each such batch.
     package var censusFiles = 1 << 23
+    /// The most chunks of large requests that a gateway has at stake in a bucket without a note.
+    package var unnotedChunks = 16
 
     package init() {}
 
@@ -83,9 +85,5 @@ extension BucketEnvironment {
                 try await retries.pause(after: error)
             }
         }
-    }
-
-    func newRecord(_ kind: NameRecord.Kind) -> NameRecord {
-        NameRecord(kind, tag: random(), modified: wallClock)
     }
 }

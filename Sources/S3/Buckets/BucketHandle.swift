@@ -74,6 +74,17 @@ package final class BucketHandle: Sendable {
         return BucketHandle(name, id: volume, environment, cache, isGuess: true)
     }
 
+    /// The date for a new record, in Unix milliseconds; it needs an earlier call or ``locate()``.
+    var date: UInt64 { cache.clock.date(in: environment) }
+
+    /// Returns a record with a new tag and the present ``date``.
+    func newRecord(_ kind: NameRecord.Kind) -> NameRecord {
+        NameRecord(kind, tag: environment.random(), modified: date)
+    }
+
+    /// Asks the leader for the servers of the names, unless the gateway knows them.
+    func locate() async throws(BucketError) { _ = try await place(of: .names(name)) }
+
     var absence: BucketError { BucketError(.noBucket, "there is no bucket \(name)") }
 
     /// Returns one page of objects or uploads.
@@ -83,7 +94,9 @@ package final class BucketHandle: Sendable {
     }
 
     /// Visits the pages of a listing without a delimiter, until `visit` returns `false`.
-    func listAll(_ query: ListQuery, _ visit: ([ListedName]) async throws -> Bool) async throws {
+    package func listAll(_ query: ListQuery, _ visit: ([ListedName]) async throws -> Bool)
+        async throws
+    {
         var query = query
         while true {
             let page = try await list(query)

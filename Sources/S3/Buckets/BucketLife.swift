@@ -6,6 +6,9 @@ package import Model
 /// The leader creates and deletes the volumes. The *descriptor* record says that a creation has
 /// finished, and the *seal* record that a deletion has begun.
 package struct BucketLife {
+    /// How often a creation begins anew, because a deletion has taken the bucket that it had found.
+    private static let creationAttempts = 8
+
     private let bucket: BucketHandle
 
     package init(_ bucket: BucketHandle) { self.bucket = bucket }
@@ -32,6 +35,11 @@ package struct BucketLife {
 
     /// Returns when the bucket was created, in Unix milliseconds.
     package func creationTime() async throws -> UInt64 {
+        if let descriptor = try await records.read(RecordKey.descriptor) {
+            return descriptor.modified
+        }
+        // A server refuses any other read with the reason, unless the descriptor has just arrived.
+        _ = try await records.read(RecordKey.configuration)
         guard let descriptor = try await records.read(RecordKey.descriptor) else {
             throw BucketError(.failed, "bucket \(bucket.name) is unfinished: create it again")
         }
@@ -75,17 +83,29 @@ package struct BucketLife {
 
     /// Creates the bucket, or finishes its creation, or does nothing.
     package func create() async throws {
-        let reply = try await environment.askPatiently(LeaderRequest(.create, bucket.name))
-        bucket.cache.note(reply, for: .names(bucket.name), now: environment.now)
-        try await ensure(.descriptor, at: RecordKey.descriptor)
-        // The name may still belong to a sealed bucket, after whose end a new one is needed.
-        guard try await finishDeletion() else { return }
-        try await BucketLife(BucketHandle(bucket.name, environment, bucket.cache)).create()
+        var life = self
+        for _ in 0..<Self.creationAttempts {
+            if try await life.createUnlessDeleted() { return }
+            life = BucketLife(BucketHandle(bucket.name, environment, bucket.cache))
+        }
+        throw BucketError(.unavailable, "bucket \(bucket.name) keeps being deleted")
+    }
+
+    /// Returns `false` if the name has belonged to a bucket that is gone now, so that a new one is needed.
+    private func createUnlessDeleted() async throws -> Bool {
+        do {
+            let reply = try await environment.askPatiently(LeaderRequest(.create, bucket.name))
+            bucket.cache.note(reply, for: .names(bucket.name), now: environment.now)
+            try await ensure(.descriptor, at: RecordKey.descriptor)
+            return try await !finishDeletion()
+        } catch let error as BucketError where error.kind == .noBucket {
+            return false
+        }
     }
 
     /// Stores a record unless the key has one, which all members then confirm instead.
     private func ensure(_ kind: NameRecord.Kind, at key: NeedleKey) async throws {
-        try await records.update(key, seen: records.read(key)) { $0 ?? environment.newRecord(kind) }
+        try await records.update(key, seen: records.read(key)) { $0 ?? bucket.newRecord(kind) }
     }
 
     /// Deletes the bucket with its unfinished uploads, unless it has an object.

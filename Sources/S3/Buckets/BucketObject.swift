@@ -148,7 +148,7 @@ package struct BucketObject: Sendable {
             // 3. The swap of the record is the commit point. It checks the condition again, because
             // another put may have come since step 1. The old chunks are then deleted.
             let stored = try await install(record, over: seen, if: condition)
-            if stored.tag != record.tag { bucket.free(record.extents) }
+            if stored.tag != record.tag { writer.free() }
             return stored
         } catch {
             // 4. The new chunks go, unless step 3 may have taken effect after all.
@@ -201,8 +201,9 @@ package struct BucketObject: Sendable {
     )
         async throws -> NameRecord
     {
-        var new = bucket.environment.newRecord(.object)
-        try await commit(over: bucket.records.read(key), cause: .client, if: condition) { old in
+        let seen = try await bucket.records.read(key)
+        var new = bucket.newRecord(.object)
+        try await commit(over: seen, cause: .client, if: condition) { old in
             guard let old else { throw Self.absence }
             new.name = name
             new.etag = old.etag
@@ -221,8 +222,6 @@ package struct BucketObject: Sendable {
             try await commit(over: seen, cause: .client, if: condition) { _ in nil }
         } catch  where BucketError.mayHaveChangedName(error) {
             guard (try? await isConfirmedAbsent(for: condition)) == true else { throw error }
-            // Another request may have removed the record, so only a sweep can judge its chunks.
-            bucket.cache.undeleted.add(seen?.ownedChunks.chunkCount ?? 0, in: bucket)
         }
     }
 
@@ -255,25 +254,37 @@ package struct BucketObject: Sendable {
     )
         async throws -> NameRecord?
     {
-        let change: (old: NameRecord?, new: NameRecord?)
-        switch cause {
-        case .client, .expiry:
-            // `seen` is only a guess that saves a read. If another request has changed the name
-            // since, `condition` and `make` are asked again about its present record.
-            change = try await bucket.records.update(key, seen: seen) {
-                try successor(of: $0, if: condition, by: make)
-            }
-        case .repair, .rewind:
-            // These have judged exactly `seen`, and must not undo what a client has done since.
-            change = (seen, try successor(of: seen, if: condition, by: make))
-            guard try await bucket.records.swap(key, from: seen, to: change.new) else {
-                throw Superseded()
-            }
+        var unused: [Extent] = []
+        var loose: LooseChunks?
+        func decide(_ old: NameRecord?) async throws -> NameRecord? {
+            unused = []
+            let new = try successor(of: old, if: condition, by: make)
+            unused = Self.unusedChunks(of: old, beside: new)
+            loose = await bucket.cache.notes.announce(unused, in: bucket)
+            return new
         }
-        assert(change.new == nil || change.new?.name == name, "a request changes only its own name")
+        let new: NameRecord?
+        do {
+            switch cause {
+            case .client, .expiry:
+                // `seen` is only a guess that saves a read. If another request has changed the name
+                // since, `condition` and `make` are asked again about its present record.
+                new = try await bucket.records.update(key, seen: seen, decide)
+            case .repair, .rewind:
+                // These have judged exactly `seen`, and must not undo what a client has done since.
+                new = try await decide(seen)
+                guard try await bucket.records.swap(key, from: seen, to: new) else {
+                    throw Superseded()
+                }
+            }
+        } catch  where BucketError.mayHaveChangedName(error) {
+            bucket.cache.notes.leave(unused, in: bucket)
+            throw error
+        }
+        assert(new == nil || new?.name == name, "a request changes only its own name")
         // Exactly one request has replaced the old record, so no other one deletes or keeps its chunks.
-        bucket.free(Self.unusedChunks(of: change.old, beside: change.new))
-        return change.new
+        bucket.free(unused, of: loose)
+        return new
     }
 
     /// Returns the chunks that go with a record, if the name has another one instead, or none.

@@ -24,8 +24,14 @@ package struct BucketRepair: Sendable {
 
     /// Restores the objects with a prefix that were deleted since a Unix second, unless their name is in use again.
     ///
-    /// With `isExact`, the prefix is the whole name.
-    package func undelete(prefix: [UInt8], isExact: Bool = false, since: UInt64) async throws {
+    /// With `isExact`, the prefix is the whole name. A name that changes after this has begun stays as
+    /// it is, and is reported. Returns the number of deleted objects that were found.
+    @discardableResult
+    package func undelete(prefix: [UInt8], isExact: Bool = false, since: UInt64) async throws -> Int
+    {
+        let reviver = ObjectReviver(
+            bucket: bucket, isDryRun: isDryRun, began: bucket.environment.now)
+        var count = 0
         try await bucket.records.scanAllMembers(
             RecordKey.objects, by: { .scanDeleted($0, prefix: prefix, since: since) }
         ) { page in
@@ -34,10 +40,16 @@ package struct BucketRepair: Sendable {
             let latest = Dictionary(chosen.map { ($0.key, $0.record) }) {
                 $0.modified > $1.modified ? $0 : $1
             }
-            try await restore(
-                latest.sorted { $0.key < $1.key }.map { ObjectReviver.Step($0.value, over: nil) })
+            let steps = latest.sorted { $0.key < $1.key }.map {
+                ObjectReviver.Step($0.value, over: nil)
+            }
+            try await reviver.repair(steps, saved: saved, removesLost: false) {
+                report($0.old.name, $1)
+            }
+            count += steps.count
             return true
         }
+        return count
     }
 
     /// Restores the objects whose chunks are deleted, reports those that are lost, and returns the number of all.

@@ -6,19 +6,27 @@ import Model
 /// The census lists files first, and then reads the records. A file that is stored in between is in no
 /// list, and so cannot seem unused. To bound its memory, it takes the files in batches.
 struct Census {
+    /// What refers to a file; of several records, the one with the greatest use counts.
+    private enum Use: Comparable {
+        case nothing
+        /// A note, or a part of an ended upload, which shows why the file has no name.
+        case ended
+        case live
+    }
+
     /// The live files in a range of one volume's keys.
     private struct Files {
         var range: Range<NeedleKey>
         var keys: [NeedleKey] = []
-        /// Whether a record refers to the file at the same place in ``keys``.
-        var isUsed: [Bool] = []
+        /// The use of the file at the same place in ``keys``.
+        var uses: [Use] = []
 
-        /// Marks a file as used, and returns `false` if it should be in the list, but is not.
-        mutating func use(_ key: NeedleKey) -> Bool {
+        /// Marks a file's use, and returns `false` if it should be in the list, but is not.
+        mutating func mark(_ key: NeedleKey, as use: Use) -> Bool {
             guard range.contains(key) else { return true }
             let low = keys.partitionPoint { $0 >= key }
             guard low < keys.count, keys[low] == key else { return false }
-            isUsed[low] = true
+            uses[low] = max(uses[low], use)
             return true
         }
     }
@@ -31,13 +39,15 @@ struct Census {
     private var batch: [VolumeID: Files] = [:]
     private(set) var fileCount = 0
     private(set) var unusedCount = 0
-    /// The keys of the first unused files, by volume.
-    private(set) var unused: [VolumeID: [NeedleKey]] = [:]
+    /// The first unused files, by volume; no ended upload lists those that are not `isExplained`.
+    private(set) var unused: [VolumeID: [(key: NeedleKey, isExplained: Bool)]] = [:]
     /// The number of unused files beyond the limit of ``unused``.
-    var unlistedCount: Int { unused.values.reduce(unusedCount) { $0 - $1.count } }
+    var unlistedCount: Int { max(0, unusedCount - Self.unusedLimit) }
+    /// The number of those that no ended upload lists.
+    private(set) var unlistedUnexplainedCount = 0
 
-    /// Takes the census; `isDoomed` names the parts whose records are going to be removed.
-    init(of bucket: BucketHandle, isDoomed: (NeedleKey) -> Bool = { _ in false }) async throws {
+    /// Takes the census; `isDoomed` names the parts and notes whose records are going to be removed.
+    init(of bucket: BucketHandle, isDoomed: (NeedleKey) -> Bool) async throws {
         self.bucket = bucket
         volumes = Set(try await bucket.requireHealthy())
         var counted = 0
@@ -49,7 +59,7 @@ struct Census {
                 let start = batch[volume]?.range.lowerBound ?? first
                 batch[volume, default: Files(range: 0..<0)].range = start..<(next ?? .max)
                 batch[volume]?.keys += page.keys
-                batch[volume]?.isUsed += repeatElement(false, count: page.keys.count)
+                batch[volume]?.uses += repeatElement(.nothing, count: page.keys.count)
                 fileCount += page.keys.count
                 guard fileCount - counted >= bucket.cache.settings.censusFiles else { continue }
                 try await countBatch(isDoomed)
@@ -63,10 +73,11 @@ struct Census {
     private mutating func countBatch(_ isDoomed: (NeedleKey) -> Bool) async throws {
         // A record that only one member has may still prevail, so its files count as used.
         try await bucket.records.scanAllMembers(RecordKey.uploadsAndObjects) { page in
-            for (key, record) in page where record.kind == .object || !isDoomed(key) {
+            for (key, record) in page {
+                let use: Use = record.kind == .object || !isDoomed(key) ? .live : .ended
                 for extent in record.ownedChunks {
                     let volume = extent.first.volume
-                    let unlisted = extent.keys.filter { !use($0, in: volume) }
+                    let unlisted = extent.keys.filter { !mark($0, in: volume, as: use) }
                     // The parts of an ended upload lose their files before their records.
                     guard record.kind == .object, !unlisted.isEmpty else { continue }
                     try await require(unlisted, in: volume, of: record, at: key)
@@ -75,16 +86,21 @@ struct Census {
             return true
         }
         for (volume, files) in exchange(&batch, with: [:]).sorted(by: { $0.key < $1.key }) {
-            let keys = files.keys.indices.lazy.filter { !files.isUsed[$0] }.map { files.keys[$0] }
-            unused[volume, default: []] += keys.prefix(max(0, Self.unusedLimit - unusedCount))
-            unusedCount += keys.count
+            for (key, use) in zip(files.keys, files.uses) where use != .live {
+                if unusedCount < Self.unusedLimit {
+                    unused[volume, default: []].append((key, use == .ended))
+                } else if use == .nothing {
+                    unlistedUnexplainedCount += 1
+                }
+                unusedCount += 1
+            }
         }
     }
 
-    /// Marks a file as used, and returns `false` if it seems not to exist.
-    private mutating func use(_ key: NeedleKey, in volume: VolumeID) -> Bool {
+    /// Marks a file's use, and returns `false` if it seems not to exist.
+    private mutating func mark(_ key: NeedleKey, in volume: VolumeID, as use: Use) -> Bool {
         // Another batch judges the files of a known volume that this one lacks.
-        batch[volume]?.use(key) ?? volumes.contains(volume)
+        batch[volume]?.mark(key, as: use) ?? volumes.contains(volume)
     }
 
     /// Throws unless files that were not listed have been written since, or their object has been replaced.

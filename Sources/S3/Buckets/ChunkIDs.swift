@@ -14,8 +14,13 @@ struct ChunkIDs {
     private var spare: UInt64 = 0
     /// The number of the present run of ids, which tells a new failure from a late one of an earlier run.
     private(set) var run = 0
+    /// What keeps the notes of the runs; a request for a single chunk has none.
+    private(set) var loose: LooseChunks?
 
-    init(_ bucket: BucketHandle) { self.bucket = bucket }
+    init(_ bucket: BucketHandle, loose: LooseChunks?) {
+        self.bucket = bucket
+        self.loose = loose
+    }
 
     /// Returns whether content of this size is one chunk, whose id needs no assign of its own.
     static func areShared(for size: UInt64, in bucket: BucketHandle) -> Bool {
@@ -56,6 +61,13 @@ struct ChunkIDs {
         cache.note(reply, for: .data(reply.volume), now: environment.now)
         next = FileID(volume: reply.volume, key: reply.key, cookie: reply.cookie)
         spare = count
+        if count > 1 {
+            var ids = Extent(first: next, chunkBits: cache.settings.chunkBits)
+            ids.size = UInt32(count * chunkSize)
+            let owner = loose ?? LooseChunks()
+            loose = owner
+            cache.notes.expect([ids], of: owner, in: bucket)
+        }
         guard isSmall else { return }
         var second = next
         second.key += 1

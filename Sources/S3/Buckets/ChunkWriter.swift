@@ -48,9 +48,10 @@ struct ChunkWriter {
     private var failures: [(attempt: Attempt, error: BucketError)] = []
     private var retries: Retries?
 
-    init(_ bucket: BucketHandle) {
+    /// Creates a writer; the notes of its chunks last as long as `loose`, or else as the writer.
+    init(_ bucket: BucketHandle, loose: LooseChunks? = nil) {
         self.bucket = bucket
-        ids = ChunkIDs(bucket)
+        ids = ChunkIDs(bucket, loose: loose)
     }
 
     private var chunkSize: UInt64 { bucket.cache.settings.chunkSize }
@@ -73,11 +74,10 @@ struct ChunkWriter {
     }
 
     /// Deletes the chunks of a request that has failed, unless their record may have been installed.
-    ///
-    /// In that case only a sweep can tell later whether a name refers to them (invariant 5).
-    func abandon(after error: any Error) {
-        if !BucketError.mayHaveChangedName(error) { bucket.free(extents) }
-    }
+    func abandon(after error: any Error) { bucket.abandon(extents, of: ids.loose, after: error) }
+
+    /// Deletes the chunks, which no record has got.
+    func free() { bucket.free(extents, of: ids.loose) }
 
     /// Stores the bytes, and returns a record of them, which the caller has to install or abandon.
     mutating func write(_ source: any ObjectSource, as kind: NameRecord.Kind) async throws
@@ -112,7 +112,7 @@ struct ChunkWriter {
     private func record(ofSize size: UInt64, endingWith last: LastChunk, as kind: NameRecord.Kind)
         -> NameRecord
     {
-        var record = bucket.environment.newRecord(kind)
+        var record = bucket.newRecord(kind)
         record.etag = ETag(md5: last.md5)
         record.metadata.checksum = last.checksum
         record.extents = extents
@@ -222,22 +222,32 @@ struct ChunkWriter {
             // deleted and never used again. An extent of one byte stands for the one chunk.
             var failed = Extent(first: attempt.id, chunkBits: 0)
             failed.size = 1
-            bucket.free([failed], mayNotExist: true)
+            bucket.free([failed], of: nil, mayNotExist: true)
         }
     }
 }
 
 extension BucketHandle {
+    /// Deletes the chunks of a request that has failed, unless their record may have been installed.
+    ///
+    /// In that case only a sweep can tell later whether a name refers to them (invariant 5).
+    func abandon(_ extents: [Extent], of loose: LooseChunks?, after error: any Error) {
+        guard BucketError.mayHaveChangedName(error) else { return free(extents, of: loose) }
+        cache.notes.leave(extents, in: self)
+    }
+
     /// Deletes, in the background, chunks to which no record refers or can come to refer.
     ///
     /// A failure only wastes space until the next sweep, so a volume that does not answer is skipped.
     /// That sweep is told how many chunks to expect, except for those that `mayNotExist`.
-    func free(_ unused: [Extent], mayNotExist: Bool = false) {
+    /// The notes of `loose` last until the deletes have ended.
+    func free(_ unused: [Extent], of loose: LooseChunks?, mayNotExist: Bool = false) {
         guard !unused.isEmpty else { return }
         let undeleted = mayNotExist ? nil : cache.undeleted
         let total = unused.chunkCount
         undeleted?.begin(total, in: self)
         let hasBegun = cache.cleanUp(in: environment) {
+            defer { withExtendedLifetime(loose) {} }
             var unreachable = Set<VolumeID>()
             for extent in unused {
                 let id = extent.first

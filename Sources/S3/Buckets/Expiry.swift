@@ -3,8 +3,8 @@ import Model
 
 /// Deletes the objects, or aborts the uploads, that have outlived one lifecycle rule.
 ///
-/// The gateway's clock only picks the candidates. Their age is proved by the trusted clock of a
-/// server, so a gateway with a wrong date can delay an expiry, but not hasten it.
+/// The gateway's clock only picks the candidates. A server compares the date of each with its trusted
+/// clock, so a gateway with a wrong date can delay an expiry, but not hasten it.
 package struct Expiry: Sendable {
     /// The number of deletes that share a sync.
     private static let window = 32

@@ -37,9 +37,10 @@ package struct MultipartUpload: Sendable {
         -> MultipartUpload
     {
         let environment = object.bucket.environment
+        try await object.bucket.locate()
         while true {
             let upload = MultipartUpload(
-                UploadID(time: environment.wallClock, random: environment.random()), of: object)
+                UploadID(time: object.bucket.date, random: environment.random()), of: object)
             var record = upload.newRecord(.openUpload)
             record.metadata = metadata
             record.metadata.isCreateOnly = object.keepsExisting
@@ -50,14 +51,14 @@ package struct MultipartUpload: Sendable {
     }
 
     private func newRecord(_ kind: NameRecord.Kind) -> NameRecord {
-        var record = bucket.environment.newRecord(kind)
+        var record = bucket.newRecord(kind)
         record.name = object.name
         record.upload = id
         return record
     }
 
-    private func requireOpen(_ record: NameRecord?) throws -> NameRecord {
-        guard let record, record.kind == .openUpload, record.upload == id,
+    private func require(_ kind: NameRecord.Kind, _ record: NameRecord?) throws -> NameRecord {
+        guard let record, record.kind == kind, record.upload == id,
             record.name == object.name,
             // A caller who may replace no object finds no upload that may replace one.
             !object.keepsExisting || record.metadata.isCreateOnly
@@ -67,19 +68,19 @@ package struct MultipartUpload: Sendable {
 
     /// Returns the kind of checksum with which an open upload began.
     package func checksum() async throws -> UploadChecksum? {
-        try requireOpen(await bucket.records.read(key)).metadata.uploadChecksum
+        try require(.openUpload, await bucket.records.read(key)).metadata.uploadChecksum
     }
 
     /// Stores a part; it keeps the chunks of one that it replaces, which a completion may be using.
     package func put(part number: Int, _ source: any ObjectSource) async throws -> NameRecord {
         precondition(Self.partNumbers.contains(number), "the part's key lies in its upload's range")
-        _ = try requireOpen(await bucket.records.read(key))
+        _ = try require(.openUpload, await bucket.records.read(key))
         var writer = ChunkWriter(bucket)
         do {
             var record = try await writer.write(source, as: .part)
             record.upload = id
             // A client aborts while its parts are under way, which would leave them to the sweep.
-            _ = try requireOpen(await bucket.records.read(key))
+            _ = try require(.openUpload, await bucket.records.read(key))
             try await bucket.records.update(key + NeedleKey(number), seen: nil) { old in
                 // The earlier versions' chunks stay listed until the upload ends.
                 record.replaced = old?.ownedChunks ?? []
@@ -94,7 +95,7 @@ package struct MultipartUpload: Sendable {
 
     /// Returns the parts of an open upload, by their numbers.
     package func parts() async throws -> [Part] {
-        _ = try requireOpen(await bucket.records.read(key))
+        _ = try require(.openUpload, await bucket.records.read(key))
         return try await storedParts()
     }
 
@@ -109,50 +110,112 @@ package struct MultipartUpload: Sendable {
     }
 
     /// Makes an object of the parts with these ascending numbers, each of which `isWanted` must accept.
+    ///
+    /// The request can be repeated, wherever an earlier one has stopped.
     package func complete(
         _ numbers: [Int], isWanted: (Part) -> Bool, checksum: ChecksumChoice = { _, _ in nil },
         if condition: ObjectCondition
     )
         async throws -> NameRecord
     {
-        // 1. An upload that is not open may have been completed by a request whose response was lost.
-        let upload = try await bucket.records.read(key)
-        guard let open = try? requireOpen(upload) else { return try await earlierResult() }
-        // 2. The object's record takes over the chunks of the parts, so no byte is copied. A part
-        // that is uploaded again from now on keeps these chunks.
-        let wanted = Set(numbers)
-        let parts = try await storedParts().filter { wanted.contains($0.number) && isWanted($0) }
-        var record = try assemble(numbers, from: parts)
-        record.metadata = ObjectMetadata(
-            clientHeaders: open.metadata.clientHeaders, tags: open.metadata.tags)
-        record.metadata.checksum = try checksum(open.metadata.uploadChecksum, parts.map(\.record))
-        // 3. Up to here, a refusal leaves the upload open, so that the client can try again.
-        let seen = try await object.confirmCondition(condition)
-        // 4. An abort would delete the chunks, so the upload must be closed before the object has them.
-        let closed = newRecord(.closedUpload)
-        guard try await bucket.records.swap(key, from: open, to: closed) else {
-            return try await earlierResult()
+        // The object's record takes over the chunks of the parts, so no byte is copied. A part that
+        // is uploaded again from now on keeps these chunks.
+        func makeObject(of upload: NameRecord) async throws -> NameRecord {
+            let wanted = Set(numbers)
+            let parts = try await storedParts().filter {
+                wanted.contains($0.number) && isWanted($0)
+            }
+            var record = try assemble(numbers, from: parts)
+            record.metadata = ObjectMetadata(
+                clientHeaders: upload.metadata.clientHeaders, tags: upload.metadata.tags)
+            record.metadata.checksum = try checksum(
+                upload.metadata.uploadChecksum, parts.map(\.record))
+            return record
         }
-        // 5. The swap of the object's record is the commit point. If its outcome is unknown, the
-        // chunks have to stay, and a sweep decides.
         do {
-            record = try await object.install(record, over: seen, if: condition)
-        } catch {
-            if !BucketError.mayHaveChangedName(error) { cleanUp(closed, keeping: []) }
+            let upload = try await bucket.records.read(key)
+            if let open = try? require(.openUpload, upload),
+                let record = try await close(open, as: makeObject(of: open), if: condition)
+            {
+                return record
+            }
+            if let earlier = try await earlierResult() { return earlier }
+            let closed = try require(.closedUpload, await bucket.records.read(key))
+            return try await resume(closed, as: makeObject(of: closed), if: condition)
+        } catch  where (error as? BucketError)?.isTemporary != true {
+            // Another request for this completion may have taken the parts, or failed the condition.
+            guard let earlier = try? await earlierResult() else { throw error }
+            return earlier
+        }
+    }
+
+    /// Closes an open upload and installs its object, or returns `nil` if another request has ended it.
+    private func close(_ open: NameRecord, as record: NameRecord, if condition: ObjectCondition)
+        async throws -> NameRecord?
+    {
+        // 1. Up to here, a refusal leaves the upload open, so that the client can try again.
+        let seen = try await object.confirmCondition(condition)
+        // 2. An abort would delete the chunks, so the upload must be closed before the object has them.
+        // The record keeps what a repeated request needs, and the ETag tells it from one for other parts.
+        var closed = newRecord(.closedUpload)
+        closed.metadata = open.metadata
+        closed.etag = record.etag
+        guard try await bucket.records.swap(key, from: open, to: closed) else { return nil }
+        // 3. The swap of the object's record is the commit point. If the cluster fails it, the parts
+        // stay for a repeated request, or else for a sweep.
+        let stored: NameRecord
+        do {
+            stored = try await object.install(record, over: seen, if: condition)
+        } catch  where !(error is BucketError) {
+            cleanUp(closed, keeping: [])
             throw error
         }
-        // 6. The records of the upload go, with the chunks that the object does not use.
-        cleanUp(closed, keeping: record.ownedChunks)
-        return record
+        // 4. The records of the upload go, with the chunks that the object does not use.
+        cleanUp(closed, keeping: stored.ownedChunks)
+        return stored
+    }
+
+    /// Finishes a completion that has closed the upload, but has not been seen to install the object.
+    ///
+    /// That request may still install the parts' chunks, or a delete of its object may be under way. So
+    /// the object gets a copy of the bytes, and the parts are left to a sweep.
+    private func resume(_ closed: NameRecord, as record: NameRecord, if condition: ObjectCondition)
+        async throws -> NameRecord
+    {
+        let seen = try await object.confirmCondition(condition)
+        // If the name has the parts' chunks, or they are deleted, their object has existed already.
+        guard record.etag == closed.etag,
+            Set(record.extents).isDisjoint(with: seen?.extents ?? []),
+            try await !AbsentChunks(.missing, of: [record], in: bucket).affect(record)
+        else { throw Self.absence }
+        let copier = ChunkCopier(bucket)
+        var copy = record
+        copy.extents = try await copier.copy(record, from: nil) {
+            // The request that succeeds removes this record.
+            _ = try require(.closedUpload, await bucket.records.read(key))
+        }
+        do {
+            let stored = try await object.install(copy, over: seen) { present in
+                guard present?.upload != id else { throw Self.absence }
+                try condition(present)
+            }
+            if stored.tag != copy.tag { copier.free(copy.extents) }
+            bucket.cache.notes.leave(record.extents, in: bucket)
+            _ = try? await bucket.records.swap(key, from: closed, to: nil)
+            return stored
+        } catch {
+            copier.abandon(copy.extents, after: error)
+            throw error
+        }
     }
 
     /// Returns the object that an earlier completion has made, so that a repeated one succeeds.
-    private func earlierResult() async throws -> NameRecord {
+    private func earlierResult() async throws -> NameRecord? {
         let seen = try await bucket.records.read(object.key)
         // One member may show a record that is then undone, so a swap with itself confirms it.
         guard let seen, seen.upload == id,
             try await bucket.records.swap(object.key, from: seen, to: seen)
-        else { throw Self.absence }
+        else { return nil }
         return seen
     }
 
@@ -189,7 +252,7 @@ package struct MultipartUpload: Sendable {
     /// Ends an open upload, and deletes its parts in the background.
     package func abort() async throws {
         try await bucket.records.update(key, seen: bucket.records.read(key)) {
-            _ = try requireOpen($0)
+            _ = try require(.openUpload, $0)
             return nil
         }
         cleanUp(nil, keeping: [])
@@ -204,7 +267,8 @@ package struct MultipartUpload: Sendable {
             // A mirror's takeover or a restore can revive an upload whose chunks an object has already,
             // so even an abort spares the chunks of the present object.
             let kept = used.isEmpty ? try await bucket.records.read(object.key)?.ownedChunks : used
-            bucket.free(parts.flatMap(\.record.ownedChunks).subtracting(kept ?? []))
+            let unused = parts.flatMap(\.record.ownedChunks).subtracting(kept ?? [])
+            bucket.free(unused, of: await bucket.cache.notes.announce(unused, in: bucket))
             for batch in parts.batches(of: Self.removalWindow) {
                 try await withThrowingTaskGroup { group in
                     for part in batch {

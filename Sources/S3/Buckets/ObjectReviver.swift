@@ -50,6 +50,8 @@ package struct ObjectReviver: Sendable {
 
     let bucket: BucketHandle
     let isDryRun: Bool
+    /// The monotonic time after which a client's delete has to stay, if any has.
+    var began: Duration?
 
     /// Brings back records with their dates; `saved` supplies the chunks that the cluster no longer has.
     func repair(
@@ -58,6 +60,7 @@ package struct ObjectReviver: Sendable {
         guard !steps.isEmpty else { return }
         let volumes = try await bucket.dataVolumes()
         try await run(steps, report: report) { step in
+            if try await isDeletedMeanwhile(step) { return .changed }
             // The bytes come from the cluster if it still has them all, and otherwise from a backup.
             let hasVolumes = step.old.extents.allSatisfy { volumes.contains($0.first.volume) }
             let isInCluster = hasVolumes ? try await canRead(step.old, from: nil) : false
@@ -71,10 +74,11 @@ package struct ObjectReviver: Sendable {
             guard hasData else { return try await remove(step, existing: volumes) }
             // The time limit of a request counts from here, and covers the copy and its commit.
             let bucket = self.bucket.renewed()
-            var new = try await copy(step, from: backup, in: bucket)
+            let copier = ChunkCopier(bucket)
+            var new = try await copy(step, from: backup, by: copier)
             // The tag tells a mirror that this change is a repair, and not a client's.
             if step.current != nil, let tag = new.repairTag { new.tag = tag }
-            return try await install(new, over: step.current, cause: .repair, in: bucket)
+            return try await install(new, for: step, cause: .repair, copiedBy: copier)
         }
     }
 
@@ -86,14 +90,15 @@ package struct ObjectReviver: Sendable {
         }
         try await run(steps, report: report) { step in
             let bucket = self.bucket.renewed()
+            let copier = ChunkCopier(bucket)
             var new: NameRecord
             do {
-                new = try await copy(step, from: nil, in: bucket)
+                new = try await copy(step, from: nil, by: copier)
             } catch let error as BucketError where error.kind == .failed {
                 return .lost("its data cannot be copied: \(error)")
             }
-            new.modified = bucket.environment.wallClock
-            return try await install(new, over: step.current, cause: .rewind, in: bucket)
+            new.modified = bucket.date
+            return try await install(new, for: step, cause: .rewind, copiedBy: copier)
         }
     }
 
@@ -125,52 +130,40 @@ package struct ObjectReviver: Sendable {
     }
 
     /// Returns the old record with a new tag, and with chunks that no delete is meant for.
-    private func copy(_ step: Step, from saved: SavedChunks?, in bucket: BucketHandle) async throws
+    private func copy(_ step: Step, from saved: SavedChunks?, by copier: ChunkCopier) async throws
         -> NameRecord
     {
         var new = step.old
         new.tag = bucket.environment.random()
         if step.keepsChunks, let current = step.current {
             new.extents = current.extents
-            return new
+        } else {
+            new.extents = try await copier.copy(step.old, from: saved)
         }
-        // The copy goes part by part, so that a get by part number still finds the same bytes.
-        let parts = Dictionary(grouping: step.old.extents, by: \.part).sorted { $0.key < $1.key }
-        new.extents = []
-        var start: UInt64 = 0
-        for (part, extents) in parts {
-            let range = start..<extents.reduce(start) { $0 + UInt64($1.size) }
-            start = range.upperBound
-            var writer = ChunkWriter(bucket)
-            do {
-                let reader = try await ObjectReader(range, of: step.old, in: bucket, from: saved)
-                for var extent in try await writer.write(reader, as: .part).extents {
-                    extent.part = part
-                    new.extents.append(extent)
-                }
-            } catch {
-                writer.abandon(after: error)
-                bucket.free(new.extents)
-                throw error
-            }
-        }
-        assert(new.contentSize == step.old.contentSize, "a copy has all the object's bytes")
         return new
     }
 
+    /// Returns whether an absent name has had an object since ``began``, which no swap would notice.
+    private func isDeletedMeanwhile(_ step: Step) async throws -> Bool {
+        guard step.current == nil, let began else { return false }
+        return try await bucket.records.wasDeleted(RecordKey.object(step.old.name), after: began)
+    }
+
     private func install(
-        _ new: NameRecord, over current: NameRecord?, cause: BucketObject.Cause,
-        in bucket: BucketHandle
+        _ new: NameRecord, for step: Step, cause: BucketObject.Cause, copiedBy copier: ChunkCopier
     )
         async throws -> Outcome
     {
         do {
-            try await BucketObject(new.name, in: bucket).commit(over: current, cause: cause) { _ in
+            if try await isDeletedMeanwhile(step) { throw BucketObject.Superseded() }
+            try await BucketObject(new.name, in: copier.bucket).commit(
+                over: step.current, cause: cause
+            ) { _ in
                 new
             }
             return .restored
-        } catch  where !BucketError.mayHaveChangedName(error) {
-            bucket.free(BucketObject.unusedChunks(of: new, beside: current))
+        } catch {
+            copier.abandon(BucketObject.unusedChunks(of: new, beside: step.current), after: error)
             guard error is BucketObject.Superseded else { throw error }
             return .changed
         }

@@ -1,4 +1,5 @@
 import BucketMessages
+import Bytes
 import Model
 
 /// Reads and changes the records in a bucket's names volume.
@@ -7,11 +8,30 @@ import Model
 struct Records {
     typealias Page = [(key: NeedleKey, record: NameRecord)]
 
+    /// How often the age of a delete is asked for, while the call takes too long to place it.
+    private static let ageAttempts = 3
+
     let bucket: BucketHandle
 
     /// Reads a record that all members have, although its change may not have been acknowledged yet.
     func read(_ key: NeedleKey) async throws -> NameRecord? {
         try await bucket.call(.read(key)).records.first
+    }
+
+    /// Returns whether a key's last change is a delete that came after a monotonic time.
+    func wasDeleted(_ key: NeedleKey, after time: Duration) async throws -> Bool {
+        for _ in 0..<Self.ageAttempts {
+            let sent = bucket.environment.now
+            var ages = try await bucket.call(
+                .scanDeleted(key...key, prefix: [], since: 0), anticipates: true
+            ).bytes
+            guard let age = ages.readInteger(as: UInt64.self).map({ Duration.nanoseconds($0) }),
+                age < bucket.environment.now - time
+            else { return false }
+            // The server has measured the age at some time of the call, so a slow one decides nothing.
+            if age < sent - time { return true }
+        }
+        return false
     }
 
     /// Replaces exactly `old`, or returns `false` and leaves the record as it is.
@@ -69,22 +89,23 @@ struct Records {
         return try await swap(key, from: new, to: new)
     }
 
-    /// Replaces a record, last `seen` as given, by what `decide` makes of it, and returns both.
+    /// Replaces a record, last `seen` as given, by what `decide` makes of it, and returns that.
     ///
     /// What was read may still be undone. So even if `decide` throws, or changes nothing, all members
     /// confirm the record before the client hears of it.
     @discardableResult
     func update(
         _ key: NeedleKey, seen: NameRecord?,
-        _ decide: (NameRecord?) throws -> NameRecord?
+        _ decide: (NameRecord?) async throws -> NameRecord?
     )
-        async throws -> (old: NameRecord?, new: NameRecord?)
+        async throws -> NameRecord?
     {
         var retries = Retries(bucket.environment)
         var old = seen
         var isUnread = bucket.isGuess
         while true {
-            let verdict = Result { try decide(old) }
+            let verdict: Result<NameRecord?, any Error>
+            do { verdict = .success(try await decide(old)) } catch { verdict = .failure(error) }
             let new = if case .success(let new) = verdict { new } else { old }
             let outcome: (isSwapped: Bool, present: NameRecord?)
             do {
@@ -95,7 +116,7 @@ struct Records {
                 guard (try? await settle(key, from: old, to: new)) == true else { throw error }
                 outcome = (true, nil)
             }
-            if outcome.isSwapped { return (old, try verdict.get()) }
+            if outcome.isSwapped { return try verdict.get() }
             old = outcome.present
             guard old == nil else { continue }
             try await retries.pause(

@@ -15,7 +15,7 @@ package struct Sweep: Sendable {
     package let bucket: BucketHandle
     /// The files that seemed unused before the wait.
     private let census: Census
-    /// The keys of the uploads that were closed or absent on all members, but had records.
+    /// The keys of the notes, and of the uploads that were closed or absent on all members, but had records.
     private let ended: Set<NeedleKey>
     private let notedAt: Duration
     /// The ``SweepRecord/undeleted`` chunks from before the census, which has therefore seen them all.
@@ -73,9 +73,9 @@ package struct Sweep: Sendable {
         let environment = bucket.environment
         let due = notedAt + bucket.cache.settings.sweepWait
         try await environment.sleep(max(.zero, due - environment.now))
-        // 4. The ended uploads lose their records, through which their parts would count as used.
+        // 4. The ended uploads lose their own records, so that nobody completes them any more.
         try await bucket.requireHealthy()
-        try await removeEndedUploads()
+        try await removeEndedUploads { $0.ownedChunks.isEmpty }
         // 5. A second census drops the noted files that have got a name meanwhile.
         let doomed = try await stillUnused(isForced: isForced)
         // 6. The census can take long, and a replica that was lost during it may have had names.
@@ -86,6 +86,8 @@ package struct Sweep: Sendable {
                 try await bucket.call(.deleteFiles(Array(batch), cookie: nil), data: volume)
             }
         }
+        // 7. The parts and notes go last, because they explain their files to a sweep that takes over.
+        if census.unlistedCount == 0 { try await removeEndedUploads { _ in true } }
         return doomed.reduce(0) { $0 + $1.keys.count }
     }
 
@@ -128,33 +130,36 @@ package struct Sweep: Sendable {
         return count
     }
 
-    private func removeEndedUploads() async throws {
+    private func removeEndedUploads(where isDue: (NameRecord) -> Bool) async throws {
         try await bucket.records.scanAllMembers(RecordKey.uploads) { page in
-            for (key, record) in page where ended.contains(RecordKey.upload(ofPart: key)) {
+            for (key, record) in page
+            where ended.contains(RecordKey.upload(ofPart: key)) && isDue(record) {
                 try await bucket.records.swap(key, from: record, to: nil)
             }
             return true
         }
     }
 
-    /// Returns the files that both censuses found unused, or throws if they are suspiciously many.
+    /// Returns the files that both censuses found unused, or throws if too many have no explanation.
     private func stillUnused(isForced: Bool) async throws -> [(volume: VolumeID, keys: [NeedleKey])]
     {
-        let second = try await Census(of: bucket)
-        let doomed = second.unused.sorted { $0.key < $1.key }.map { volume, keys in
-            (volume: volume, keys: keys.filter(Set(census.unused[volume] ?? []).contains))
+        let second = try await Census(of: bucket) { ended.contains(RecordKey.upload(ofPart: $0)) }
+        var unexplained = second.unlistedUnexplainedCount
+        let doomed = second.unused.sorted { $0.key < $1.key }.map { volume, files in
+            let noted = Set((census.unused[volume] ?? []).lazy.map(\.key))
+            let lasting = files.filter { noted.contains($0.key) }
+            unexplained += lasting.count { !$0.isExplained }
+            return (volume: volume, keys: lasting.map(\.key))
         }
-        let count = doomed.reduce(0) { $0 + $1.keys.count }
-        let unlisted = second.unlistedCount
         // A failed delete is recorded some seconds after it has left its chunk to the first census.
         let recorded = (try? await SweepRecord(of: bucket))?.undeleted.upperBound ?? 0
         let expected = max(recorded, undeleted.upperBound) - undeleted.lowerBound
         let limit = expected + max(Self.harmlessCount, second.fileCount / 100)
-        guard isForced || count + unlisted <= limit else {
+        guard isForced || unexplained <= limit else {
             throw BucketError(
                 .failed,
-                "\(count + unlisted) of its \(second.fileCount) files have no name, as after a crash or a loss of "
-                    + "names; if no object is missing, delete them with `weed bucket sweep -force \(bucket.name)`",
+                "\(unexplained) of its \(second.fileCount) files have no name for no known reason, as after a "
+                    + "loss of names; if no object is missing, delete them with `weed bucket sweep -force \(bucket.name)`",
                 finding: .sweepWaiting
             )
         }

@@ -45,7 +45,7 @@ package struct SweepRecord: Sendable {
 
     /// Returns the distance in either direction, so that a time in the future cannot stop sweeps for good.
     private func age(of time: UInt64) -> Duration {
-        .milliseconds(Int64(bitPattern: bucket.environment.wallClock &- time).magnitude)
+        .milliseconds(Int64(bitPattern: bucket.date &- time).magnitude)
     }
 
     /// Returns what the leader should know; with an `interval` of 0, no sweep is overdue.
@@ -63,13 +63,27 @@ package struct SweepRecord: Sendable {
         let isRunning = stored?.kind == .runningSweep
         if age(of: modified) < (isRunning ? retry : interval) {
             // An early sweep waits for the end of the outage, during which it would only fail.
-            guard !isRunning, undeleted.count > Sweep.harmlessCount,
+            guard !isRunning, try await expectsManyChunks(),
                 (try? await bucket.requireHealthy()) != nil
             else { return false }
         }
-        var new = bucket.environment.newRecord(.runningSweep)
+        var new = bucket.newRecord(.runningSweep)
         new.properties = headers(with: storedFinding, undeleted: undeleted)
         return try await bucket.records.swap(RecordKey.sweep, from: stored, to: new)
+    }
+
+    /// Returns whether failed deletes and ended requests have left enough chunks for an early sweep.
+    private func expectsManyChunks() async throws -> Bool {
+        var count = undeleted.count
+        try await bucket.records.scan(RecordKey.notes) { page in
+            // A younger note may belong to a request that is still running.
+            for (_, note) in page where age(of: note.modified) > bucket.cache.settings.installLimit
+            {
+                count += note.replaced.chunkCount
+            }
+            return count <= Sweep.harmlessCount
+        }
+        return count > Sweep.harmlessCount
     }
 
     /// Returns the headers of the next record, which keeps the time of the last finished sweep.
@@ -88,20 +102,17 @@ package struct SweepRecord: Sendable {
 
     /// Replaces the record without moving the next sweep; returns `false` if it has changed meanwhile.
     private func replace(finding: SweepFinding?, undeleted: Range<Int>) async throws -> Bool {
-        var new = bucket.environment.newRecord(stored?.kind ?? .finishedSweep)
+        var new = bucket.newRecord(stored?.kind ?? .finishedSweep)
         new.modified = modified
         new.properties = headers(with: finding, undeleted: undeleted)
         return try await bucket.records.swap(RecordKey.sweep, from: stored, to: new)
     }
 
-    /// Records that a gateway has failed to delete `count` more chunks, and has deleted `withdrawn` announced ones.
-    static func add(undeleted count: Int, withdrawing withdrawn: Int = 0, to bucket: BucketHandle)
-        async throws
-    {
+    /// Records that a gateway has failed to delete `count` more chunks.
+    static func add(undeleted count: Int, to bucket: BucketHandle) async throws {
         for _ in 0..<attempts {
             let old = try await SweepRecord(of: bucket)
-            let swept = min(old.undeleted.lowerBound + withdrawn, old.undeleted.upperBound)
-            let undeleted = swept..<old.undeleted.upperBound + count
+            let undeleted = old.undeleted.lowerBound..<old.undeleted.upperBound + count
             if try await old.replace(finding: old.storedFinding, undeleted: undeleted) { return }
         }
         throw BucketError(.unavailable, "other gateways keep changing the record of the sweeps")
@@ -113,7 +124,7 @@ package struct SweepRecord: Sendable {
     func finish(sweptUpTo position: Int) async throws -> Bool {
         var old = self
         for _ in 0..<Self.attempts where old.storedFinding == storedFinding {
-            var new = bucket.environment.newRecord(.finishedSweep)
+            var new = bucket.newRecord(.finishedSweep)
             let swept = min(max(position, old.undeleted.lowerBound), old.undeleted.upperBound)
             new.properties = Self.headers(of: swept..<old.undeleted.upperBound)
             if try await bucket.records.swap(RecordKey.sweep, from: old.stored, to: new) {

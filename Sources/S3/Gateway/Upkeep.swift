@@ -94,7 +94,7 @@ package struct Upkeep: Sendable {
     /// Keeps the buckets' records informed of the deletes that have failed, until the task is cancelled.
     package func recordFailedDeletes() async {
         while (try? await cluster.sleep(Self.recordInterval)) != nil {
-            await cache.undeleted.store(cluster, cache)
+            await cache.storeLeftovers(in: cluster)
         }
     }
 

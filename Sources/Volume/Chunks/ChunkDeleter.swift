@@ -1,19 +1,20 @@
 import Replication
 import Bytes
-import Model
-import Needles
+import Log
+package import Model
+package import Needles
 import Platform
 
 /// Why the chunks of a large file could not be deleted.
 ///
 /// Each chunk is stored as a file of its own, and a manifest lists their file ids.
-enum ChunkDeletionError: Error, Sendable, Equatable, CustomStringConvertible {
+package enum ChunkDeletionError: Error, Sendable, Equatable, CustomStringConvertible {
     case manifest(String)
     case chunk(String)
     /// The manifest is deleted, but some of its chunks are not.
     case orphaned(FileID, reason: String)
 
-    var description: String {
+    package var description: String {
         switch self {
         case .manifest(let text): "Load chunks manifest error: \(text)"
         case .chunk(let text): "Delete chunks error: \(text)"
@@ -69,7 +70,7 @@ enum ManifestDeletion {
         }
     }
 
-    private static func delete(_ ids: [FileID], _ resolver: some ChunkDeleter) async throws {
+    static func delete(_ ids: [FileID], _ resolver: some ChunkDeleter) async throws {
         try await withThrowingTaskGroup(of: Void.self) { group in
             for (index, id) in ids.enumerated() {
                 if index >= width { try await group.next() }
@@ -77,5 +78,43 @@ enum ManifestDeletion {
             }
             try await group.waitForAll()
         }
+    }
+}
+
+extension WritePath {
+    /// Deletes the chunks that only an overwritten manifest had, and then calls `completion` on any thread.
+    ///
+    /// The upload has succeeded, so a chunk that cannot be deleted is only logged.
+    func deleteChunks(
+        of replaced: ReplacedManifest, then completion: @escaping @Sendable () -> Void
+    ) {
+        Task {
+            defer { completion() }
+            let id = replaced.id
+            let unused: [FileID]
+            do {
+                unused = try await directories.readers(of: id.volume).run {
+                    try replaced.unusedChunks()
+                }
+            } catch {
+                return logger.warning("overwritten file \(id) may have left chunks: \(error)")
+            }
+            for (volume, chunks) in Dictionary(grouping: unused, by: \.volume) {
+                do {
+                    try await ManifestDeletion.delete(chunks, WritePathChunkDeleter(path: self))
+                } catch {
+                    logger.warning(
+                        "overwritten file \(id) has left up to \(chunks.count) unused chunks in "
+                            + "volume \(volume): \(error)")
+                }
+            }
+        }
+    }
+
+    /// Deletes the chunks of a manifest in SeaweedFS's shards, and returns the size of its file.
+    package func deleteChunks(ofUnconverted manifest: StoredNeedle) async throws -> UInt64? {
+        try await ManifestDeletion.run(
+            manifest, pool: unconverted.pool, chunks: WritePathChunkDeleter(path: self)
+        ).get()
     }
 }

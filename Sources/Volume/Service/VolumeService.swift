@@ -216,7 +216,7 @@ public final class VolumeService: Sendable {
         writePath = WritePath(
             store: store, directories: directories, replicas: replicas,
             compatibility: compatibility, forwarder: forwarder, peers: peers,
-            unconverted: unconverted, instruments: instruments)
+            unconverted: unconverted, instruments: instruments, logger: logger)
         sites = SiteService(writePath, configuration)
         buckets = BucketService(writePath, replicaEnvironment)
         writeHandler = WriteHandler(

@@ -152,15 +152,11 @@ extension WriteHandler {
     /// Handles DELETE of a file in SeaweedFS's shards, and of its chunks if it is a manifest.
     func deleteInUnconvertedShards(_ request: HTTPRequest, _ exchange: Exchange, _ id: FileID) {
         let mutation = Mutation(.delete, id, request, request.hasQuery ? request.query : nil)
-        let keepsChunks = !mutation.isFromClient || request.hasHeader(Mutation.keepsChunksHeader)
         Task {
             do {
                 let outcome = try await path.unconverted.delete(mutation) { manifest in
-                    guard !keepsChunks else { return nil }
-                    return try await ManifestDeletion.run(
-                        manifest, pool: path.unconverted.pool,
-                        chunks: WritePathChunkDeleter(path: path)
-                    ).get()
+                    mutation.keepsChunks
+                        ? nil : try await path.deleteChunks(ofUnconverted: manifest)
                 }
                 exchange.hop {
                     guard let outcome else { return self.forwardDelete(request, exchange, id) }

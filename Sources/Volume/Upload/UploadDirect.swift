@@ -154,6 +154,7 @@ final class DirectUpload: Sendable {
         guard let admission = handler.replicas.admitAlone(volume) else {
             var mutation = Mutation(
                 .put(NeedleContent(body: .bytes(data), name: name, mime: mime)), fileID)
+            mutation.keepsChunks = false
             mutation.sentName = name
             mutation.sentMime = mime
             mutation.client = ChangeClient(exchange)
@@ -166,10 +167,10 @@ final class DirectUpload: Sendable {
             }
         }
         let start = handler.path.instruments.begin(handler.path.instruments.localWrites)
-        let mustCommit = volume.gather(
-            fileID.key, cookie: fileID.cookie,
-            NeedleContent(body: .bytes(data), name: name, mime: mime)
-        ) { [self] result in
+        var content = NeedleContent(body: .bytes(data), name: name, mime: mime)
+        content.reportsManifest = true
+        let mustCommit = volume.gather(fileID.key, cookie: fileID.cookie, content) {
+            [self] result in
             if start != nil { handler.path.instruments.endLocalWrite(start, result) }
             if case .success = result {
                 handler.path.compatibility.changedAlone(fileID, in: volume)
@@ -179,6 +180,11 @@ final class DirectUpload: Sendable {
             case .success(let receipt):
                 let response = UploadResponse(
                     name: name, mime: mime, size: size, checksum: receipt.checksum)
+                if let replaced = receipt.replaced {
+                    return handler.path.deleteChunks(of: replaced) {
+                        self.exchange.loop.execute { self.send(response) }
+                    }
+                }
                 if exchange.loop.isCurrent { return send(response) }
                 exchange.loop.execute { self.send(response) }
             case .failure(let error): exchange.hop { self.general.fail(error) }

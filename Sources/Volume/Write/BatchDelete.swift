@@ -62,6 +62,8 @@ extension WriteHandler {
         }
         var mutation = Mutation(.delete, id)
         mutation.client = client
+        // A server to which the delete is forwarded may find a manifest.
+        mutation.keepsChunks = false
         let outcome: Mutation.Outcome
         do {
             let inShards = try await path.unconverted.delete(mutation) { _ in

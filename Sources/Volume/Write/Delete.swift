@@ -1,6 +1,6 @@
 import HTTPServer
 import Model
-import Needles
+package import Needles
 import Platform
 import ReplicaControl
 import Shards
@@ -19,8 +19,6 @@ extension WriteHandler {
                 : deleteInUnconvertedShards(request, exchange, id)
         }
         var mutation = Mutation(.delete, id, request, request.hasQuery ? request.query : nil)
-        mutation.keepsChunks =
-            !mutation.isFromClient || request.hasHeader(Mutation.keepsChunksHeader)
         // After a failed upload, a SeaweedFS filer sends a `type=replicate` delete to one replica
         // only. Treat it as a client's delete, so that it reaches all members.
         if case .replica(version: nil) = mutation.origin, replicas.usesEpochs(volume) {
@@ -83,7 +81,7 @@ extension WriteHandler {
     ///
     /// All members must first confirm that they would accept the delete. Otherwise the manifest
     /// could outlive its chunks, or a stale manifest could name chunks that are still in use.
-    private func deleteWithChunks(
+    package func deleteWithChunks(
         _ mutation: Mutation, _ volume: Volume
     ) async -> Result<Mutation.Outcome, ChunkDeletionError> {
         let id = mutation.id

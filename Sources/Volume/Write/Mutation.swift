@@ -33,7 +33,7 @@ package struct Mutation: Sendable {
 
     /// The header that carries ``isRepeated`` when a change is forwarded.
     static let repeatedHeader: StaticString = "x-change-repeated"
-    /// The header that carries ``keepsChunks`` when a delete is forwarded.
+    /// The header that carries ``keepsChunks`` when a change is forwarded.
     static let keepsChunksHeader: StaticString = "x-change-keeps-chunks"
     /// The header that carries ``replacesDamage`` when a put is forwarded.
     static let replacesDamageHeader: StaticString = "x-change-replaces-damage"
@@ -58,10 +58,11 @@ package struct Mutation: Sendable {
     var appendedAt: UInt64?
     /// Whether an earlier attempt through another server may have taken effect.
     var isRepeated = false
-    /// Whether deleting a chunk manifest (a large file's chunk list) leaves the chunks in place.
+    /// Whether deleting or overwriting a chunk manifest (a large file's chunk list) leaves the chunks in place.
     ///
-    /// A forwarded delete carries this setting to the next server.
-    var keepsChunks = true
+    /// Only a client's own request takes them along, and no restore or copy. A forwarded change
+    /// carries this setting to the next server.
+    package var keepsChunks = true
     /// The name and content type as the client sent them, even if they are too long to store.
     var sentName: String?
     var sentMime: String?
@@ -112,6 +113,7 @@ package struct Mutation: Sendable {
             return
         }
         conditions = ConditionalRequest.forMutation(request)
+        keepsChunks = request.hasHeader(Mutation.keepsChunksHeader)
         guard let query else { return }
         origin = .client(hops: Forwarding.hops(in: query))
         isRepeated = request.hasHeader(Mutation.repeatedHeader)
@@ -182,11 +184,12 @@ package struct Mutation: Sendable {
                 id.key, cookie: id.cookie, content,
                 overDamageOr: condition(of: content, isRepeated: true)
             ) { completion($0.map { ChangeReceipt(checksum: $0.checksum) }) }
-        case .put(let content):
+        case .put(var content):
+            content.reportsManifest = !keepsChunks
             volume.write(
                 id.key, cookie: id.cookie, content, forceSync: forcesSync,
                 condition: condition(of: content, isRepeated: isRepeated || self.isRepeated)
-            ) { completion($0.map { ChangeReceipt(checksum: $0.checksum) }) }
+            ) { completion($0.map { ChangeReceipt(checksum: $0.checksum, replaced: $0.replaced) }) }
         case .delete:
             volume.delete(id.key, cookie: id.cookie, condition: conditions?.allowChange) { result in
                 if case .failure(.notFound) = result {

@@ -17,6 +17,8 @@ final class ReplicatedWrite: Change {
         var mayHaveEffect = false
         /// The size that the first successful delete removed; retries find nothing to delete.
         var deletedSize: UInt64?
+        /// The manifest that the first successful put overwrote; retries find their own file.
+        var replaced: ReplacedManifest?
         /// The epoch and version of the first attempt that was sent.
         var firstStamp: ChangeStamp?
         /// The other replicas that were contacted; counted only for metrics.
@@ -121,7 +123,8 @@ final class ReplicatedWrite: Change {
         mutation.apply(to: volume, isRepeated: isRepeated, measuredBy: path.instruments) {
             [self] result in
             switch result {
-            case .success(let receipt): note(deleted: receipt.deletedSize)
+            case .success(let receipt):
+                note(deleted: receipt.deletedSize, replaced: receipt.replaced)
             case .failure(let error): if !error.isRefusal { note(deleted: nil) }
             }
             completion(result)
@@ -233,10 +236,11 @@ final class ReplicatedWrite: Change {
     }
 
     /// Records that a replica may have applied the change.
-    private func note(deleted size: UInt64?) {
+    private func note(deleted size: UInt64?, replaced: ReplacedManifest? = nil) {
         progress.withLock {
             $0.mayHaveEffect = true
             $0.deletedSize = $0.deletedSize ?? size
+            $0.replaced = $0.replaced ?? replaced
         }
     }
 
@@ -255,10 +259,10 @@ final class ReplicatedWrite: Change {
             path.instruments.endReplication(
                 of: mutation, began, targets: progress.withLock { $0.targets.count }, outcome)
         }
-        guard case .delete = mutation.kind, case .success(var receipt) = outcome else {
-            return completion(outcome)
-        }
-        receipt.deletedSize = progress.withLock { $0.deletedSize } ?? receipt.deletedSize
+        guard case .success(var receipt) = outcome else { return completion(outcome) }
+        let (deletedSize, replaced) = progress.withLock { ($0.deletedSize, $0.replaced) }
+        if case .delete = mutation.kind { receipt.deletedSize = deletedSize ?? receipt.deletedSize }
+        receipt.replaced = replaced ?? receipt.replaced
         completion(.success(receipt))
     }
 

@@ -1,3 +1,4 @@
+import Log
 package import Model
 package import Needles
 import Platform
@@ -25,11 +26,12 @@ package final class WritePath: Sendable {
     let peers: PeerClient
     let unconverted: UnconvertedService
     let instruments: Instruments
+    let logger: Logger
 
     init(
         store: VolumeStore, directories: Directories, replicas: ReplicaHost,
         compatibility: CompatibilityReplicator, forwarder: ChangeForwarder, peers: PeerClient,
-        unconverted: UnconvertedService, instruments: Instruments
+        unconverted: UnconvertedService, instruments: Instruments, logger: Logger
     ) {
         self.store = store
         self.directories = directories
@@ -39,6 +41,7 @@ package final class WritePath: Sendable {
         self.peers = peers
         self.unconverted = unconverted
         self.instruments = instruments
+        self.logger = logger
     }
 
     /// Applies a change to the local replica and, if it comes from a client, to every other member.
@@ -50,6 +53,11 @@ package final class WritePath: Sendable {
         _ completion: @escaping @Sendable (Mutation.Outcome) -> Void
     ) {
         let finish = { @Sendable (result: Mutation.Outcome) in
+            if case .success(var receipt) = result, let replaced = receipt.replaced.take() {
+                return self.deleteChunks(of: replaced) { [receipt] in
+                    loop.execute { completion(.success(receipt)) }
+                }
+            }
             let outcome = result.mapError { $0.recognizingStall(of: volume) }
             if loop.isCurrent { return completion(outcome) }
             loop.execute { completion(outcome) }

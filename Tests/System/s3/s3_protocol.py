@@ -240,6 +240,8 @@ def expiry(lab, _):
     lab.join(*servers)
     s3 = S3(lab.gateway("-sweepInterval=1s").port)
     lab.wait("the bucket", lambda: s3.put("many/000000007", b"new"))
+    s3.put("many/000000008", b"<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>", query={"tagging": ""})
+    lab.run("backup -dir=backup")
     s3.put("many", lifecycle(rule(status="Disabled"), rule(days=4), rule("<Prefix>0000000</Prefix>", days=2)), query={"lifecycle": ""})
     # Servers that find only old files at their start cannot tell that their clock is right.
     lab.wait("the servers to doubt the date", lambda: "postponed=99 removed=0" in lab.nodes[-1].log())
@@ -247,6 +249,8 @@ def expiry(lab, _):
         lab.request(server.port, "/clock/confirm", "POST", b"")
     lab.wait("the expiry", lambda: "postponed=0" in lab.nodes[-1].log())
     check(s3.names("many") == [f"{number:09}" for number in [7, *range(100, 130)]], "the wrong objects have expired")
+    lab.run("bucket undelete -within=1h -prefix=00000001 many", says="10 objects overdue")
+    lab.run("restore -dir=backup -bucket=many -object=000000020", says="1 object overdue")
 
 
 def images(lab, random):

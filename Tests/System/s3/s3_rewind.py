@@ -5,6 +5,7 @@
     objects    content, metadata and parts return for an object, a prefix and a bucket; a rewind is repeated, resumed and rewound
     losses     vacuumed data is named, and a time before a vacuum of the names is refused
     damaged    a damaged record leaves earlier versions in doubt, which -approximate accepts
+    beside     changes during a rewind stay, and an unread replica or an empty selection is reported
     times      the ways to write a time
     room       a rewind that would fill the disk is refused
     stored     the marks in a stored names volume, and a vacuum by a release without marks
@@ -17,6 +18,7 @@ import json
 import os
 import re
 import shutil
+import signal
 import subprocess
 import sys
 import sysconfig
@@ -225,6 +227,35 @@ def damaged(lab, _):
     lab.run("bucket undelete -within=1h pics", code=1, says="damage may hide")
 
 
+def beside(lab, _):
+    lab.start(3, flags=["-defaultReplication=002"])
+    s3 = S3(lab.gateway().port)
+    for path in "pics", "pics/spoiled", "pics/put", "pics/deleted":
+        s3.put(path, b"old" * ("/" in path))
+    before = moment()
+    s3.put("pics/spoiled", b"junk")
+    lab.run("bucket rewind -prefix=typo", before, "pics", says="no object matches")
+    lab.run("bucket undelete -within=1h -prefix=typo pics", says="no object that was deleted")
+    with lab.spawn("bucket", "rewind", lab.master_flag, before, "pics") as command:
+        command.stdout.readline(), command.send_signal(signal.SIGSTOP)
+        try:
+            s3.put("pics/put", b"new"), s3.expect(204, "DELETE", "pics/deleted")
+        finally:
+            command.send_signal(signal.SIGCONT)
+        output = command.stdout.read()
+    check((s3.names("pics"), s3.get("pics/put"), s3.get("pics/spoiled")) == (["put", "spoiled"], b"new", b"old"), f"a change is undone: {output}")
+    # The command can have made its last plan before it was stopped.
+    check(command.returncode == ("changed meanwhile" in output), f"exit {command.returncode}: {output}")
+
+    lab.stop(server := lab.servers[0])
+    lab.wait("a put", lambda: s3.put("pics/spoiled", b"junk"))
+    lab.run("bucket rewind -object=spoiled", before, "pics", code=1, says="1 replica of the names could not be read")
+    lab.run("bucket undelete -within=1h pics", code=1, says="1 replica of the names could not be read")
+    check((s3.get("pics/spoiled"), s3.get("pics/deleted")) == (b"old", b"old"), "what the other replicas know is not restored")
+    lab.join(server), lab.healthy()
+    lab.run("bucket rewind -object=spoiled", before, "pics", says="0 restored")
+
+
 def times(lab, _):
     lab.begin()
 
@@ -325,4 +356,4 @@ def stored(lab, _):
 
 if __name__ == "__main__":
     CAN_MOUNT = enter_private_mounts()
-    run_scenarios("s3-rewind", __doc__, [disaster, objects, losses, damaged, times, room, stored], Lab)
+    run_scenarios("s3-rewind", __doc__, [disaster, objects, losses, damaged, beside, times, room, stored], Lab)

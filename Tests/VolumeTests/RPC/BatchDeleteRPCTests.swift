@@ -158,7 +158,7 @@ struct BatchDeleteRPCTests {
         }
     }
 
-    @Test("a batch that skips cookies deletes a manifest without its chunks", arguments: [0, 1])
+    @Test("a batch that skips cookies deletes a manifest with its chunks", arguments: [0, 1])
     func manifest(through index: Int) async throws {
         try await CopiesFixture.run(2) { cluster in
             try await cluster.makeVolume(3, on: [0, 1])
@@ -170,7 +170,7 @@ struct BatchDeleteRPCTests {
             let results = try await Self.delete(["3,02637037d6"], on: cluster[index].service)
             #expect(results.map(\.status) == [202])
             for index in [0, 1] {
-                #expect(try cluster.stored(index, "3,01637037d6") != nil)
+                #expect(try cluster.stored(index, "3,01637037d6") == nil)
                 #expect(try cluster.stored(index, "3,02637037d6") == nil)
             }
         }

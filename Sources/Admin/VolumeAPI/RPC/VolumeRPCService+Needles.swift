@@ -134,12 +134,16 @@ extension VolumeRPCService {
         let id = FileID(volume: asked.volume, key: asked.key, cookie: file.cookie ?? asked.cookie)
         var mutation = Mutation(.delete, id)
         mutation.client = client
-        // Do not forward the delete of a manifest, because a server that runs SeaweedFS or another
-        // weed release would also delete the chunks.
-        let outcome =
-            file.isKnown && !file.isManifest
-            ? await service.writePath.deleteThroughFirstReplica(mutation, volume)
-            : await service.writePath.submit(mutation)
+        mutation.keepsChunks = false
+        let outcome: Mutation.Outcome
+        if file.isManifest {
+            outcome = try await service.writeHandler.deleteWithChunks(mutation, volume)
+                .mapError { DeleteRefusal(status: 500, text: "\($0); try again later") }.get()
+        } else if file.isKnown {
+            outcome = await service.writePath.deleteThroughFirstReplica(mutation, volume)
+        } else {
+            outcome = await service.writePath.submit(mutation)
+        }
         guard let size = try outcome.mapError(refusal).get().deletedSize else {
             // SeaweedFS clients send the batch to every replica, so a repeated delete is not an
             // error.
@@ -154,8 +158,7 @@ extension VolumeRPCService {
         let mutation = Mutation(.delete, id)
         // The closure runs for a chunk manifest, which a batch may delete only with `skipsCookie`.
         let outcome = try await service.unconverted.delete(mutation, skipsCookie: skipsCookie) {
-            _ in
-            if skipsCookie { return nil }
+            if skipsCookie { return try await service.writePath.deleteChunks(ofUnconverted: $0) }
             throw DeleteRefusal(status: 406, text: WriteHandler.manifestInBatch)
         }
         guard let receipt = try outcome?.mapError(refusal).get() else { return nil }

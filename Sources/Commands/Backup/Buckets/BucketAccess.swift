@@ -7,4 +7,7 @@ package protocol BucketAccess: Sendable {
     func perform<Value: Sendable>(
         in name: BucketName, _ body: @escaping @Sendable (BucketHandle) async throws -> Value
     ) async throws -> Value
+
+    /// Returns a warning if a lifecycle rule is about to delete some of these objects.
+    func expiryWarning(for objects: ObjectSelection) async -> String?
 }

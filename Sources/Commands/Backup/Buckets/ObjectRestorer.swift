@@ -15,6 +15,8 @@ final class ObjectRestorer: Sendable {
         var restored = 0
         /// Whether objects came back with whole volumes, which `restored` does not count.
         var hasNewVolume = false
+        /// The objects that were restored, unless that is the whole bucket.
+        var selection: ObjectSelection?
         var lost = 0
         /// The keys of the lost names that can be read.
         var lostKeys = Set<NeedleKey>()
@@ -61,6 +63,12 @@ final class ObjectRestorer: Sendable {
         if found.hasNewVolume { found.notes.insert("its volumes are restored", at: 0) }
         if found.restored > 0 || !found.hasNewVolume {
             found.notes.append("\(found.restored) \(options.isDryRun ? "would be " : "")restored")
+        }
+        if found.restored > 0 || found.hasNewVolume, !options.isDryRun,
+            let warning = await run.buckets.expiryWarning(
+                for: found.selection ?? ObjectSelection(bucket))
+        {
+            found.notes.append(warning)
         }
         if found.lost > 0 {
             found.problems.append(
@@ -178,6 +186,7 @@ final class ObjectRestorer: Sendable {
     func restore(_ objects: ObjectSelection, from names: VerifiedVolume, addsMissing: Bool)
         async throws
     {
+        findings.withLock { $0.selection = objects }
         let left = try await compare(objects, with: names, checksData: true) { _ in addsMissing }
         if let problem = names.problem { fail(problem) }
         guard left.changed > 0, options.addsMissing, !options.overwrites else { return }

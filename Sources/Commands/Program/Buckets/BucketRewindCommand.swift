@@ -5,6 +5,7 @@ import ClusterClient
 import ClusterCommands
 import CommandSupport
 import Flags
+import Gateway
 import Model
 import Platform
 import ReplicaControl
@@ -154,13 +155,15 @@ struct BucketRewindCommand: Previewable, Sendable {
     }
 
     private func perform(isDryRun: Bool, report: @escaping ObjectReviver.Report) throws
-        -> BucketRewind.Summary
+        -> (summary: BucketRewind.Summary, doubt: String?)
     {
+        let session = try BucketSession(admin)
+        let began = session.link.now
         let storage = try? BucketStorageState.read(BucketSession.bucket(name), at: admin.masters)
         let isOverQuota = storage?.report?.collections?.first?.overQuota == true
-        return try BucketSession(admin).run(in: name) { bucket in
+        return try session.run(in: name) { bucket in
             let ownClock = WallClock.nanoseconds
-            var history = try await BucketHistory(of: bucket)
+            var history = try await BucketHistory(of: bucket, began: began)
             if isApproximate { history.approximate() }
             let rewind = try prepare(history, ownClock: ownClock)
             let plan = try await rewind.run(isDryRun: true) { if isDryRun { report($0, $1) } }
@@ -173,7 +176,12 @@ struct BucketRewindCommand: Previewable, Sendable {
                     "weed: damage may hide later versions; -approximate restores the last readable ones"
                 )
             }
-            if let object, plan.restored + plan.lost == 0,
+            let isIdle = plan.restored + plan.lost + plan.changed == 0
+            let doubt = RepairOutput.unreadReplicas(of: history)
+            if prefix != nil, isIdle, !plan.hasMatch {
+                Terminal.error("weed: no object matches \(subject), and none did at that time")
+            }
+            if let object, isIdle, doubt == nil,
                 try await BucketObject(Array(object.utf8), in: bucket).find() == nil
             {
                 throw CommandFailure("there is no object \(subject), and was none at that time")
@@ -184,21 +192,22 @@ struct BucketRewindCommand: Previewable, Sendable {
                         + "rewind, with `weed bucket set \(name) -quota=<size>`")
             }
             try await requireRoom(for: plan.bytes, rewind)
-            guard !isDryRun, plan.restored + plan.lost > 0 else { return plan }
+            guard !isDryRun, !isIdle else { return (plan, doubt) }
             if plan.restored > 0 {
                 Terminal.error(
                     "weed: to undo this rewind, use -to=\(Moment(notAfter: history.now))")
             }
-            return try await rewind.run(isDryRun: false, report: report)
+            return (try await rewind.run(isDryRun: false, report: report), doubt)
         }
     }
 
     func preview(_ preview: Preview) throws {
-        _ = try perform(isDryRun: true) { RepairOutput.add($0, $1, to: preview) }
+        let (_, doubt) = try perform(isDryRun: true) { RepairOutput.add($0, $1, to: preview) }
+        if let doubt { throw CommandFailure(doubt) }
     }
 
     func run() throws {
-        let (summary, _) = try RepairOutput.print(isJSON: admin.format == .json) {
+        let ((summary, doubt), _) = try RepairOutput.print(isJSON: admin.format == .json) {
             try perform(isDryRun: false, report: $0)
         }
         Terminal.error("weed: \(summary.restored) restored")
@@ -211,8 +220,9 @@ struct BucketRewindCommand: Previewable, Sendable {
         if summary.changed > 0 {
             problems.append(
                 "\(Quantity.count(summary.changed, "object")) changed meanwhile, and stayed so: "
-                    + "stop the writer, and run the command again")
+                    + "if the faulty job did that, stop it and run the command again")
         }
+        if let doubt { problems.append(doubt) }
         guard problems.isEmpty else { throw CommandFailure(problems.joined(separator: "; ")) }
     }
 }

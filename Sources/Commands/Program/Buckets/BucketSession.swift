@@ -8,6 +8,7 @@ import Flags
 import Gateway
 import Locks
 import Model
+import Platform
 import Security
 import Sockets
 
@@ -57,6 +58,22 @@ struct BucketSession: BucketAccess {
         in name: BucketName, _ body: @escaping @Sendable (BucketHandle) async throws -> Value
     ) async throws -> Value {
         try await perform { try await body(BucketHandle(name, link, cache)) }
+    }
+
+    func expiryWarning(for objects: ObjectSelection) async -> String? {
+        do {
+            let count = try await perform(in: objects.bucket) {
+                try await OverdueObjects.count(
+                    in: $0, prefix: objects.prefix, isExact: objects.isExact,
+                    at: UInt64(WallClock.seconds))
+            }
+            return count == 0
+                ? nil
+                : "\(Quantity.count(count, "object")) overdue by a lifecycle rule, and about to "
+                    + "expire unless you remove that rule now"
+        } catch {
+            return "a lifecycle rule may expire old objects, which could not be checked: \(error)"
+        }
     }
 
     /// Returns a function that tells whether a check or sweep has left objects of a bucket without data.

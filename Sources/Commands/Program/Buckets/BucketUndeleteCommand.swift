@@ -48,11 +48,19 @@ struct BucketUndeleteCommand: Previewable, Sendable {
 
     /// Returns why some objects may have been missed, if they may.
     private func perform(isDryRun: Bool, report: @escaping ObjectReviver.Report) throws -> String? {
-        try BucketSession(admin).run(in: name) { bucket in
+        let session = try BucketSession(admin)
+        let objects = ObjectSelection(
+            try BucketSession.bucket(name), prefix: object ?? prefix, isExact: object != nil)
+        return try session.run(in: name) { bucket in
             let now = UInt64(WallClock.seconds)
             let since = now - min(now, within?.seconds ?? 0)
-            try await BucketRepair(bucket, isDryRun: isDryRun, report: report).undelete(
-                prefix: Array((object ?? prefix).utf8), isExact: object != nil, since: since)
+            let count = try await BucketRepair(bucket, isDryRun: isDryRun, report: report).undelete(
+                prefix: objects.prefix, isExact: objects.isExact, since: since)
+            if count == 0 {
+                Terminal.error("weed: no object that was deleted in that time matches")
+            } else if !isDryRun, let warning = await session.expiryWarning(for: objects) {
+                Terminal.error("weed: \(warning)")
+            }
             if let object, try await BucketObject(Array(object.utf8), in: bucket).find() != nil {
                 return nil
             }
@@ -74,7 +82,8 @@ struct BucketUndeleteCommand: Previewable, Sendable {
                 + "so only a backup has the objects that were deleted earlier"
         }
         return history.hasDamage
-            ? "damage may hide deleted objects, which only a backup then has" : nil
+            ? "damage may hide deleted objects, which only a backup then has"
+            : RepairOutput.unreadReplicas(of: history)
     }
 
     func preview(_ preview: Preview) throws {

@@ -20,7 +20,7 @@ enum RepairOutput {
                 switch outcome {
                 case .restored, .removed: nil
                 case .lost(let reason): reason
-                case .changed: "a client has changed it during the rewind"
+                case .changed: "a client has changed it since the command began"
                 }
             var json = JSONWriter()
             json.object {
@@ -39,9 +39,18 @@ enum RepairOutput {
         return (result, counts.withLock { $0 })
     }
 
+    /// Returns why objects may have been missed, if a history lacks some replicas.
+    static func unreadReplicas(of history: BucketHistory) -> String? {
+        guard !history.failures.isEmpty else { return nil }
+        return
+            "\(Quantity.count(history.failures.count, "replica")) of the names could not be read, "
+            + "and may know more objects: run the command again once `weed status` is healthy"
+    }
+
     /// Adds a name's outcome to a dry run.
     static func add(_ name: [UInt8]?, _ outcome: ObjectReviver.Outcome, to preview: Preview) {
         preview.add(ObjectSelection.quoted(name)) {
+            if outcome == .changed { return "has just been changed, and would stay so" }
             guard case .lost(let reason) = outcome else { return "would be \(outcome)" }
             throw CommandFailure(reason.map { "cannot be brought back: \($0)" } ?? "is lost")
         }

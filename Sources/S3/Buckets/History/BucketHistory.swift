@@ -21,14 +21,21 @@ package struct BucketHistory: Sendable {
     let limits: Limits
     private(set) var members: [MemberHistory]
     private(set) var isApproximate = false
-    /// Why the other members could not be read.
+    /// The monotonic time after which a rewind leaves changes alone.
+    let began: Duration
+    /// Why the other replicas were not read.
+    ///
+    /// Each may know a name that came and went while all ``members`` were away, which leaves no mark.
     package let failures: [BucketError]
 
-    /// Reads the data file of every member that answers.
-    package init(of bucket: BucketHandle, limits: Limits = Limits()) async throws {
+    /// Reads the data file of every member that answers; `began` is when the caller's command did.
+    package init(of bucket: BucketHandle, limits: Limits = Limits(), began: Duration? = nil)
+        async throws
+    {
         self.bucket = bucket
         self.limits = limits
-        let began = bucket.environment.now
+        let began = began ?? bucket.environment.now
+        self.began = began
         // The first response ties the handle to the names volume.
         _ = try await BucketLife(bucket).creationTime()
         var retries = Retries(bucket.environment)
@@ -37,7 +44,8 @@ package struct BucketHistory: Sendable {
         while members.isEmpty {
             failures = []
             let request = LeaderRequest(.find, bucket.name, volume: bucket.id)
-            for server in try await bucket.environment.askPatiently(request).servers {
+            let place = try await bucket.environment.askPatiently(request)
+            for server in place.servers {
                 do throws(BucketError) {
                     members.append(
                         try await MemberHistory(
@@ -46,7 +54,12 @@ package struct BucketHistory: Sendable {
                     failures.append(error)
                 }
             }
-            guard members.isEmpty else { break }
+            guard members.isEmpty else {
+                failures += (place.formerMembers ?? []).map {
+                    BucketError(.unavailable, "\($0): its replica is not current")
+                }
+                break
+            }
             let failure =
                 failures.first { $0.kind != .failed } ?? failures.first
                 ?? BucketError(.unavailable, "no server has volume \(bucket.id): see `weed status`")

@@ -4,7 +4,7 @@ import Model
 /// Gives the objects that were overwritten or deleted since a time the content and metadata that they had.
 ///
 /// Each name changes as by a client's put on condition of the record that the plan has seen. A rewind
-/// therefore deletes no name, replaces no later change, and can be repeated or rewound in turn.
+/// deletes no name, leaves alone those that change after it has begun, and can be rewound in turn.
 package struct BucketRewind: Sendable {
     private typealias Step = ObjectReviver.Step
     private typealias Outcome = ObjectReviver.Outcome
@@ -18,6 +18,8 @@ package struct BucketRewind: Sendable {
         package var newer = 0
         /// The bytes that were stored anew.
         package var bytes: UInt64 = 0
+        /// Whether the history has any version of a selected name.
+        package var hasMatch = false
     }
 
     private static let damage = Outcome.lost("its record is damaged")
@@ -62,7 +64,11 @@ package struct BucketRewind: Sendable {
         var plan = try RewindPlan(
             history, at: time, keys: isExact ? key...key : RecordKey.objects, prefix: prefix)
         try await plan.forEachBatch { changes in
-            var steps = changes.compactMap { step(for: $0) { note($0, $1) } }
+            var steps = changes.compactMap { change -> Step? in
+                guard let step = step(for: change, fail: { note($0, $1) }) else { return nil }
+                if change.isRecent { note(step.old.name, .changed) }
+                return change.isRecent ? nil : step
+            }
             let dropped = try await AbsentChunks(
                 .dropped,
                 of: steps.lazy.filter { !$0.keepsChunks }.map(\.old), in: bucket)
@@ -71,13 +77,15 @@ package struct BucketRewind: Sendable {
                 note(step.old.name, .lost("its data has been vacuumed or lost"))
                 return true
             }
-            try await ObjectReviver(bucket: bucket, isDryRun: isDryRun).rewind(steps) {
-                step, outcome in
-                note(step.old.name, outcome, bytes: step.keepsChunks ? 0 : step.old.storedSize)
-            }
+            try await ObjectReviver(bucket: bucket, isDryRun: isDryRun, began: history.began)
+                .rewind(steps) {
+                    step, outcome in
+                    note(step.old.name, outcome, bytes: step.keepsChunks ? 0 : step.old.storedSize)
+                }
         }
         if plan.mayMissNames { note(nil, Self.damage) }
         summary.newer = plan.newerCount
+        summary.hasMatch = plan.hasMatch
         return summary
     }
 

@@ -14,6 +14,8 @@ struct MemberHistory: Sendable {
     private var file: UInt64?
     /// What the member's clock showed when the reading of the history began.
     private(set) var now: UInt64 = 0
+    /// The time after which the member's changes are younger than the reading of the history.
+    private(set) var present: UInt64 = 0
     /// The time of the descriptor, which is the first record of a bucket.
     private(set) var created: UInt64?
     /// The time before which a vacuum may have dropped changes.
@@ -22,7 +24,7 @@ struct MemberHistory: Sendable {
     private(set) var gaps: [Range<UInt64>] = []
     private(set) var hasDamage = false
 
-    /// Reads the whole file once; `began` is the monotonic time to which ``now`` refers.
+    /// Reads the whole file once; `began` is the monotonic time to which ``now`` and ``present`` refer.
     init(of bucket: BucketHandle, on server: String, pageBytes: UInt64, began: Duration)
         async throws(BucketError)
     {
@@ -32,10 +34,17 @@ struct MemberHistory: Sendable {
         var query = HistoryQuery(keys: RecordKey.descriptor...RecordKey.descriptor)
         var gapStart: UInt64?
         while true {
+            let sent = bucket.environment.now
             let page = try await page(query, patience: .zero)
             if file == nil {
-                let elapsed = (bucket.environment.now - began) / .microseconds(1)
-                now = page.now - min(page.now, UInt64(elapsed) * 1000)
+                // The member has read its clock between the request and the response.
+                func clock(ifReadAt time: Duration) -> UInt64 {
+                    page.now - min(page.now, UInt64((time - began) / .microseconds(1)) * 1000)
+                }
+                now = clock(ifReadAt: bucket.environment.now)
+                // Append times only grow, so the newest one is a limit whatever the clock shows.
+                present = page.lastChange
+                if present <= page.now { present = min(present, clock(ifReadAt: sent)) }
                 file = page.file
             }
             beginning = min(beginning, page.completeSince)

@@ -12,6 +12,8 @@ struct RewindPlan {
         /// The newest record, or `nil` if that is damaged.
         let last: NameRecord?
         let isDeleted: Bool
+        /// Whether the name has changed after the rewind had begun.
+        let isRecent: Bool
     }
 
     /// What the witnesses say of one key; an offset of 0 stands for no record.
@@ -25,6 +27,7 @@ struct RewindPlan {
         var existed = false
         var isDeleted = false
         var hasChanged = false
+        var isRecent = false
     }
 
     private let witnesses: [MemberHistory]
@@ -38,6 +41,8 @@ struct RewindPlan {
     private(set) var mayMissNames = false
     /// The number of objects whose names had none at the time.
     private(set) var newerCount = 0
+    /// Whether the history has any version of a selected name.
+    private(set) var hasMatch = false
 
     init(_ history: BucketHistory, at time: UInt64, keys: ClosedRange<NeedleKey>, prefix: [UInt8])
         throws
@@ -77,7 +82,9 @@ struct RewindPlan {
         guard table.keys.contains(entry.key),
             var row = table.rows[entry.key] ?? (isDelete ? nil : Row())
         else { return }
+        hasMatch = true
         row.isDeleted = isDelete
+        if entry.time > witnesses[Int(witness)].present { row.isRecent = true }
         if !isDelete {
             row.lastOffset = entry.offset
             row.lastWitness = witness
@@ -124,7 +131,8 @@ struct RewindPlan {
             Change(
                 then: row.thenOffset < doubtfulEnd
                     ? nil : records[Int(row.thenWitness)][row.thenOffset],
-                last: records[Int(row.lastWitness)][row.lastOffset], isDeleted: row.isDeleted)
+                last: records[Int(row.lastWitness)][row.lastOffset], isDeleted: row.isDeleted,
+                isRecent: row.isRecent)
         }
     }
 }

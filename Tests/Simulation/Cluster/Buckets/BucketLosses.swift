@@ -131,7 +131,8 @@ final class BucketLosses {
         else { return }
         for (key, known) in (changes[volume.id] ?? [:]).sorted(by: { $0.key < $1.key }) {
             let tag = server.peek(key, in: volume).flatMap { try? NameRecord(stored: $0) }?.tag ?? 0
-            guard known.hasSuperseded(tag), key != RecordKey.sweep else {
+            guard known.hasSuperseded(tag), key != RecordKey.sweep, !RecordKey.notes.contains(key)
+            else {
                 continue
             }
             if let name = name(of: key) {
@@ -158,11 +159,13 @@ final class BucketLosses {
         return isKept ? nil : exceptions[file.volume]
     }
 
-    /// Returns the tags of all records in a replica's data file, if an exception applies to its volume.
+    func exception(for id: VolumeID) -> Excuse? { exceptions[id] }
+
+    /// Returns the tags of all records in a replica's data file.
     ///
     /// A file that cannot be read to its end gives `nil`, because it does not prove that a tag is absent.
     func storedTags(of id: VolumeID, on server: Server) -> Set<UInt64>? {
-        guard exceptions[id] != nil, let volume = server.volumes[id] else { return nil }
+        guard let volume = server.volumes[id] else { return nil }
         return server.outage.bypassed { () -> Set<UInt64>? in
             var tags = Set<UInt64>()
             var log = VolumeLog(volume)
@@ -179,17 +182,15 @@ final class BucketLosses {
         }
     }
 
-    /// Returns the exception by which the object that a name had at a time is not among `stored`, if that is so.
+    /// Returns whether the object that a name had at a time is not among `stored`.
     ///
     /// The present records do not show this loss if the name has been deleted since.
-    func loss(of name: [UInt8], at time: Ticks, in id: VolumeID, stored: Set<UInt64>) -> Excuse? {
+    func lacks(_ name: [UInt8], at time: Ticks, in id: VolumeID, stored: Set<UInt64>) -> Bool {
         let earlier = changes[id]?[RecordKey.object(name)]?.acknowledged.filter {
             $0.appliedAt <= time
         }
-        guard let tag = earlier?.max(by: { $0.appliedAt < $1.appliedAt })?.tag, tag != 0,
-            !stored.contains(tag)
-        else { return nil }
-        return exceptions[id]
+        let tag = earlier?.max { $0.appliedAt < $1.appliedAt }?.tag ?? 0
+        return tag != 0 && !stored.contains(tag)
     }
 
     /// Returns whether a failed check of a name, or of a whole bucket, is due to a loss, and counts that.

@@ -74,6 +74,16 @@ enum BucketPlant: CaseIterable, Sendable {
     case rewindByOneMember
     /// A rewind replaces whatever record a name has by then.
     case unconditionalRewind
+    /// A rewind takes the changes that come before its plan for the damage that it is to undo.
+    case rewindOverLaterChange
+    /// A rewind is silent about the replicas that it has not read.
+    case unreadReplicaIgnored
+    /// A repeated completion installs the parts' chunks, as the first one may still do.
+    case resumedWithoutCopy
+    /// A gateway dates objects by its own clock, which is days behind.
+    case datedBySlowGateway
+    /// A gateway stores no notes, so that a sweep cannot tell its crash from a loss of names.
+    case noNotes
 
     /// The invariant of buckets that must notice the bug.
     var invariant: Int {
@@ -81,11 +91,12 @@ enum BucketPlant: CaseIterable, Sendable {
         case .unconfirmed, .noLease, .memberWithoutPromise, .leaderWithoutPromise, .deposedLeader: 1
         case .reducedForGood, .needlessReduction: 11
         case .failedDiskCounts, .noHandover, .brokenLinkUnreported: 10
-        case .expiryByGatewayClock, .outageAsLoss, .namesLookEmpty: 4
+        case .expiryByGatewayClock, .outageAsLoss, .namesLookEmpty, .datedBySlowGateway: 4
         case .unknownAsDeleted, .unknownRemovalAsDeleted, .noSeal, .unconditionalRewind: 2
         case .unsettledRead, .noBarrier: 2
         case .rewindAcrossGap, .rewindAcrossVacuum, .rewindByOneMember: 12
-        case .noDeletion: 6
+        case .rewindOverLaterChange, .unreadReplicaIgnored: 12
+        case .noDeletion, .noNotes: 6
         default: 5
         }
     }
@@ -97,6 +108,9 @@ final class BucketPlanter {
     private var hasWaited = false
     private var seal: NameRecord?
     private var firstFile: UInt64?
+    /// The time of the newest record in the first page of each data file.
+    private var firstEnds: [UInt64: UInt64] = [:]
+    private var partExtents: [Extent] = []
 
     init(_ plant: BucketPlant) { self.plant = plant }
 
@@ -116,6 +130,10 @@ final class BucketPlanter {
         switch (plant, request.operation) {
         case (.unclosedUpload, .change(_, _, let new)) where new?.kind == .closedUpload:
             return reply
+        case (.noNotes, .change(RecordKey.notes, _, _)): return reply
+        case (.resumedWithoutCopy, .change(RecordKey.objects, let expected, var new?)):
+            new.extents = partExtents
+            request.operation = .change(RecordKey.object(new.name), expected: expected, new: new)
         case (.noDeletion, .deleteFiles), (.unconfirmed, .change(_, nil, nil)): return reply
         case (.unknownRemovalAsDeleted, .remove(let removals)):
             reply = try await deliver(request)
@@ -143,7 +161,7 @@ final class BucketPlanter {
             reply.records += parts.records
             return reply
         case (.rewindAcrossGap, .scanHistory), (.rewindAcrossVacuum, .scanHistory),
-            (.rewindByOneMember, .scanHistory):
+            (.rewindByOneMember, .scanHistory), (.rewindOverLaterChange, .scanHistory):
             reply.bytes = try alter(HistoryPage(decoding: await deliver(request).bytes)).encoded
             return reply
         case (.unconditionalRewind, .change(let key, _, let new)):
@@ -177,15 +195,33 @@ final class BucketPlanter {
         switch plant {
         case .rewindAcrossGap: page.entries.removeAll { $0.kind == .gapBegins }
         case .rewindAcrossVacuum: page.completeSince = 0
-        default: guard page.file == firstFile else { throw BucketError(.unavailable, "") }
+        case .rewindOverLaterChange:
+            let end = firstEnds[page.file] ?? page.lastChange
+            firstEnds[page.file] = end
+            page.entries = page.entries.map {
+                .init($0.kind, key: $0.key, time: min($0.time, end), offset: $0.offset)
+            }
+        default:
+            // The other members seem to have seen no object.
+            guard page.file != firstFile else { break }
+            page.entries.removeAll { RecordKey.objects.contains($0.key) }
         }
         return page
+    }
+
+    func alter(_ reply: LeaderReply) -> LeaderReply {
+        guard plant == .unreadReplicaIgnored else { return reply }
+        var reply = reply
+        reply.servers = Array(reply.servers.prefix(1))
+        reply.formerMembers = nil
+        return reply
     }
 
     private func alter(_ reply: HostReply) -> HostReply {
         var reply = reply
         if plant == .oneMember { reply.peers = [] }
         for (index, record) in reply.records.enumerated() {
+            if record.kind == .part { partExtents = record.extents }
             if plant == .abortWhenClosed, record.kind == .closedUpload {
                 reply.records[index].kind = .openUpload
             }

@@ -112,10 +112,29 @@ private let content = Array("part".utf8)
     // MARK: Expiry
 
     @Test func aGatewayWithAWrongDateExpiresNothingEarly() {
-        BucketScript.play(catching: [.expiryByGatewayClock]) { run in
+        BucketScript.play(catching: [.expiryByGatewayClock, .datedBySlowGateway]) { run in
             try run.perform { try await $0.put(name) }
             try run.perform(isPlanted: true) { try await $0.expire(after: 30) }
             try run.perform { try await $0.get(name) }
+        }
+    }
+
+    @Test func neitherTagsNorACatchUpNorAnUndeleteRenewsAnAge() {
+        BucketScript.play(replication: 2) { run in
+            let deleted = Array("deleted".utf8)
+            try run.perform { try await $0.put(name) }
+            run.world.machines[0].crash()
+            try run.perform { try await $0.put(deleted) }
+            try run.perform { try await $0.put(Array("missed".utf8)) }
+            _ = try run.beginUpload(of: name)
+            try run.perform { try await $0.delete(deleted) }
+            try run.world.run(for: 100 * second)
+            run.world.machines[0].start()
+            try run.world.run(for: 30 * second)
+            try run.perform { try await BucketObject(name, in: $0.bucket).setTags("a=b") }
+            try run.perform { try await $0.undelete(deleted, as: 2) }
+            let removed = try run.world.finish { try await run.client().expire(after: 100) }
+            try run.world.expect(removed == 4, "three objects and the upload, not \(removed)")
         }
     }
 

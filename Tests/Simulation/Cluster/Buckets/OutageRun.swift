@@ -230,7 +230,7 @@ final class OutageRun: @unchecked Sendable {
         let gateways = gateways
         try require("the sweep of \(bucket)") {
             for gateway in gateways {
-                await gateway.cache.undeleted.store(GatewayRequest(gateway), gateway.cache)
+                await gateway.cache.storeLeftovers(in: GatewayRequest(gateway))
             }
             _ = try await Sweep(GatewayClient(gateways[0], bucket).bucket).finish(isForced: false)
         }

@@ -211,20 +211,25 @@ private let masters = Array(Network.firstMaster..<Network.nodes)
     @Test(arguments: [true, false])
     func aSweepExpectsOnlyTheChunksWhoseDeleteHasFailed(isRecorded: Bool) {
         BucketScript.play { run in
-            let large = [UInt8](repeating: 1, count: 32 * (Sweep.harmlessCount + 20))
-            try run.perform {
-                _ = try await BucketObject(name, in: $0.bucket).put(
-                    MemorySource(large), metadata: ObjectMetadata()
-                ) { _ in }
+            // The deletes of small objects leave no notes.
+            let names = (0..<Sweep.harmlessCount + 20).map { Array("\($0)".utf8) }
+            try run.perform { client in
+                for name in names {
+                    _ = try await BucketObject(name, in: client.bucket).put(
+                        MemorySource([1]), metadata: ObjectMetadata()
+                    ) { _ in }
+                }
             }
             try run.perform { client in
                 client.request.reachesData = false
-                try await BucketObject(name, in: client.bucket).delete { _ in }
+                for name in names {
+                    try await BucketObject(name, in: client.bucket).delete { _ in }
+                }
             }
             try run.world.run(for: 30 * second)
             if isRecorded {
                 try run.perform {
-                    await $0.bucket.cache.undeleted.store($0.request, $0.bucket.cache)
+                    await $0.bucket.cache.storeLeftovers(in: $0.request)
                 }
             }
             let isDue = {

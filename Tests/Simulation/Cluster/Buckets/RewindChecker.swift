@@ -1,3 +1,4 @@
+import Allocation
 import BucketMessages
 import Buckets
 import Model
@@ -12,7 +13,7 @@ final class RewindChecker: @unchecked Sendable {
         /// The version that it has tried to install, or `nil` if it has found nothing to do.
         let version: NameHistory.Version?
         let span: ClosedRange<Ticks>
-        /// The exception by which no replica that the rewind has read has the version of that time.
+        /// The exception by which no replica that the rewind could have read has the version of that time.
         var loss: Excuse?
     }
 
@@ -38,8 +39,10 @@ final class RewindChecker: @unchecked Sendable {
         var limits = BucketHistory.Limits()
         if world.chance(30) { limits.names = 1 }
         if world.chance(50) { limits.pageBytes = UInt64(world.pick(1...20)) * 500 }
+        let listed = watched.listedServers()
         let history = try await BucketHistory(
             of: BucketHandle(bucket, watched, client.request.gateway.cache), limits: limits)
+        watched.noteBeginning(isIncomplete: !history.failures.isEmpty, listedBefore: listed)
         let nanoseconds = UInt64(World.origin + time) * 1000
         guard nanoseconds <= history.now else { throw BucketError(.failed, "a future time") }
         if let period = history.unknownPeriod(around: nanoseconds) {
@@ -61,6 +64,10 @@ final class RewindChecker: @unchecked Sendable {
             // An outcome without a name covers only the names that damage can have hidden.
             if outcomes.value[nil] != nil, watched.damageMayHide(name) {
                 world.coverage.count("names that damage may hide from a rewind")
+                continue
+            }
+            if watched.hasReportedGap(for: name, at: time) {
+                world.coverage.count("names that only a reported replica may know")
                 continue
             }
             claims.append(
@@ -111,8 +118,14 @@ private final class WatchedRewind: BucketEnvironment, @unchecked Sendable {
     private let noteInstall: Install
     /// The version of each record that the rewind has read, by its tag.
     private var versions: [UInt64: NameHistory.Version] = [:]
-    /// The tags in the data file of each replica that has sent its history under an exception.
+    /// The tags in the data file of each replica that has sent its history; `nil` if they are not known.
     private var storedTags: [String: Set<UInt64>?] = [:]
+    /// The tags in the replicas that the catalog lists, but that the rewind has not read.
+    private var unreadTags = Set<UInt64>()
+    /// Whether the rewind says that it has not read all replicas.
+    private var isIncomplete = false
+    /// When the rewind had read the history, which is the latest time at which it can have begun.
+    private var begun = Ticks.max
     private var namesVolume: VolumeID = 0
     /// The key of each record in the history that a server has sent, by its offset.
     private var keys: [String: [UInt64: NeedleKey]] = [:]
@@ -148,6 +161,9 @@ private final class WatchedRewind: BucketEnvironment, @unchecked Sendable {
             if case .scanHistory = message.operation { noteHistory(of: message.volume, on: server) }
             try noteDamage(in: reply, to: message.operation, from: server)
             change?.end(.acknowledged, at: site.world.now)
+            if let change, case .change(_, _, let new?) = message.operation {
+                checkLaterPuts(of: new.name, before: change)
+            }
             return reply
         } catch {
             change?.end(error.kind == .unknown ? .unknown : .refused, at: site.world.now)
@@ -180,17 +196,64 @@ private final class WatchedRewind: BucketEnvironment, @unchecked Sendable {
     private func noteHistory(of id: VolumeID, on address: String) {
         guard storedTags[address] == nil else { return }
         namesVolume = id
-        storedTags[address] = .some(
-            site.world.machine(at: address).server.flatMap {
-                site.losses.storedTags(of: id, on: $0)
-            })
+        let isDoubted = site.losses.exception(for: id) != nil
+        storedTags[address] = .some(isDoubted ? tags(on: address) : nil)
     }
 
-    /// Returns the exception by which all replicas that have sent their history lack a name's version.
-    func loss(of name: [UInt8], at time: Ticks) -> Excuse? {
+    private func tags(on address: String) -> Set<UInt64>? {
+        site.world.machine(at: address).server.flatMap {
+            site.losses.storedTags(of: namesVolume, on: $0)
+        }
+    }
+
+    /// Returns the servers of the members and former members of the bucket's names volume.
+    func listedServers() -> Set<String> {
+        let catalog = site.world.register.catalog
+        return Set(
+            catalog.buckets[bucket].names.flatMap { catalog[$0]?.replicas ?? [] }
+                .filter { [.member, .excluded].contains($0.role) }
+                .compactMap { catalog.directories[$0.directory]?.url })
+    }
+
+    func noteBeginning(isIncomplete: Bool, listedBefore: Set<String>) {
+        begun = site.world.now
+        self.isIncomplete = isIncomplete
+        if isIncomplete {
+            for (address, known) in storedTags.sorted(by: { $0.key < $1.key }) where known == nil {
+                storedTags[address] = .some(tags(on: address))
+            }
+        } else {
+            let unread = listedBefore.intersection(listedServers()).subtracting(storedTags.keys)
+            unreadTags = Set(unread.sorted().compactMap { tags(on: $0) }.joined())
+        }
+    }
+
+    /// Returns whether all replicas that have sent their history, and all of `others`, lack a name's version.
+    private func lacks(_ name: [UInt8], at time: Ticks, others: Set<UInt64>) -> Bool {
         let files = storedTags.values.compactMap(\.self)
-        guard !files.isEmpty, files.count == storedTags.count else { return nil }
-        return site.losses.loss(of: name, at: time, in: namesVolume, stored: Set(files.joined()))
+        guard !files.isEmpty, files.count == storedTags.count else { return false }
+        return site.losses.lacks(
+            name, at: time, in: namesVolume, stored: others.union(files.joined()))
+    }
+
+    /// Returns whether the rewind could not know a name's version, and has said that it may not.
+    func hasReportedGap(for name: [UInt8], at time: Ticks) -> Bool {
+        isIncomplete && lacks(name, at: time, others: [])
+    }
+
+    /// Returns the exception by which no replica that the rewind could have read has a name's version.
+    func loss(of name: [UInt8], at time: Ticks) -> Excuse? {
+        lacks(name, at: time, others: unreadTags) ? site.losses.exception(for: namesVolume) : nil
+    }
+
+    /// Fails if a swap has replaced a version that a client first stored after the rewind had begun.
+    private func checkLaterPuts(of name: [UInt8], before swap: NameHistory.Change) {
+        let changes = site.checker.history(of: .init(bucket: bucket, name: name)).changes
+        guard swap.expected != 0, let first = changes.first(where: { $0.new == swap.expected }),
+            first.began > begun, !site.losses.excuses(name, in: bucket)
+        else { return }
+        site.checker.fail(
+            12, in: bucket, "a rewind that had begun at \(begun) undoes the change \(first)")
     }
 
     private func begin(_ operation: HostRequest.Operation) -> NameHistory.Change? {

@@ -50,6 +50,77 @@ private let data: VolumeID = 2
         }
     }
 
+    @Test func aRewindKeepsTheChangesThatComeBeforeItsPlan() {
+        BucketScript.play(catching: [.rewindOverLaterChange]) { run in
+            for name in [name, other, [1]] { try run.put(name) }
+            let time = try run.moment()
+            try run.put([1])
+            let rewind = try run.start(before: \.readsObjectHistory, isPlanted: true) {
+                let outcomes = try await run.rewinds.rewind($0, to: time)
+                try run.expect(outcomes == [name: .changed, other: .changed, [1]: .restored])
+            }
+            try run.put(name)
+            try run.perform { try await $0.delete(other) }
+            try run.expect(rewind, toEndAs: nil)
+            try run.expect(run.versions(of: name, other, [1]) == [5, 0, 3])
+        }
+    }
+
+    /// The name is absent before and after the client's changes, so the swap alone would succeed.
+    @Test(arguments: [false, true]) func aNameThatComesAndGoesMeanwhileStaysDeleted(
+        isUndelete: Bool
+    ) {
+        BucketScript.play { run in
+            try run.put(name)
+            let time = try run.moment()
+            try run.perform { try await $0.delete(name) }
+            let command = try run.start(after: \.isFileWrite) {
+                let outcomes =
+                    try await isUndelete ? $0.undeleteAll() : run.rewinds.rewind($0, to: time)
+                try run.expect(outcomes == [name: .changed])
+            }
+            try run.put(name)
+            try run.perform { try await $0.delete(name) }
+            try run.expect(command, toEndAs: nil)
+            try run.expect(run.versions(of: name) == [0])
+            try run.world.run(for: second)
+            run.site.checker.checkSwept(BucketRun.buckets[0])
+        }
+    }
+
+    @Test func anUndeleteKeepsADeleteThatComesBeforeItsScan() {
+        BucketScript.play { run in
+            try run.put(name)
+            let undelete = try run.start(before: { _ in true }) {
+                let outcomes = try await $0.undeleteAll()
+                try run.expect(outcomes == [name: .changed])
+            }
+            try run.perform { try await $0.delete(name) }
+            try run.expect(undelete, toEndAs: nil)
+            try run.expect(run.versions(of: name) == [0])
+        }
+    }
+
+    /// The first server has missed the name without a trace, the second is out of reach, and the third excluded.
+    @Test func aRewindReportsTheReplicasThatMayKnowMore() {
+        BucketScript.play(replication: 2, catching: [.unreadReplicaIgnored]) { run in
+            try run.put(other)
+            let time = try run.whileAway(0) {
+                try run.put(name)
+                let time = try run.moment()
+                try run.perform { try await $0.delete(name) }
+                return time
+            }
+            run.world.machines[2].crash()
+            try run.put([1])
+            try run.perform(avoiding: 1, isPlanted: true) {
+                let failures = try await BucketHistory(of: $0.bucket).failures
+                let outcomes = try await run.rewinds.rewind($0, to: time)
+                try run.expect(failures.count == 2 && outcomes.isEmpty)
+            }
+        }
+    }
+
     @Test func aMemberThatWasAwayIsNoWitnessOfThatTime() {
         BucketScript.play(catching: [.rewindAcrossGap]) { run in
             // The clock of the absent member is ahead, so that its outdated version seems the latest.
@@ -203,6 +274,25 @@ private let data: VolumeID = 2
             try run.world.volume(names, on: 0).repairIndex("a test")
             try expectLog()
         }
+    }
+}
+
+extension HostRequest.Operation {
+    fileprivate var readsObjectHistory: Bool {
+        if case .scanHistory(let query) = self {
+            query.keys.overlaps(RecordKey.objects)
+        } else {
+            false
+        }
+    }
+}
+
+extension GatewayClient {
+    fileprivate func undeleteAll() async throws -> [[UInt8]?: ObjectReviver.Outcome] {
+        let outcomes = Box<[[UInt8]?: ObjectReviver.Outcome]>([:])
+        try await BucketRepair(bucket, isDryRun: false) { outcomes.value[$0] = $1 }
+            .undelete(prefix: [], since: 0)
+        return outcomes.value
     }
 }
 

@@ -28,6 +28,7 @@ final class SimulatedGateway: SpareMemory, @unchecked Sendable {
         settings.chunkBits = 5
         settings.leastPart = 1
         settings.censusFiles = node == Self.nodes.lowerBound ? .max : 4
+        if node == Self.nodes.last { settings.unnotedChunks = 2 }
         self.site = site
         self.node = node
         cache = BucketCache(settings)
@@ -105,7 +106,11 @@ final class GatewayRequest: BucketEnvironment, @unchecked Sendable {
         }
         await wait(delay)
         guard !leader.hasEnded else { throw BucketError(.unavailable, "the leader has changed") }
-        return try await site.perform(request, by: leader)
+        var reply = try await site.perform(request, by: leader)
+        if site.plant != .datedBySlowGateway {
+            reply.time = UInt64((World.origin + world.now) / second)
+        }
+        return planter?.alter(reply) ?? reply
     }
 
     func send(_ request: HostRequest, to url: String, timeout: Duration, silenceTimeout: Duration?)

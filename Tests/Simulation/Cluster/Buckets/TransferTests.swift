@@ -134,8 +134,10 @@ private let large = (0..<400).map { UInt8(truncatingIfNeeded: $0 * 7) }
                 of: run.world.start { try await client.deleteAll(names.map { ($0, nil) }) })
             try run.world.run(for: 5 * second)
             try run.world.finish {
-                await gateway.cache.undeleted.store(client.request, gateway.cache)
+                await gateway.cache.storeLeftovers(in: client.request)
             }
+            // A note counts once no request can be running for it.
+            try run.world.run(for: 60 * second)
             let bucket = run.client().bucket
             let isDue = try run.world.finish {
                 try await SweepRecord(of: bucket).claim(every: .seconds(1 << 30))

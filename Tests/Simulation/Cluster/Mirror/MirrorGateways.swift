@@ -156,7 +156,7 @@ final class MirrorGateways: @unchecked Sendable {
                         if let time { _ = try await repair.dropUploads(begunBefore: time) }
                         _ = try await repair.check(removesLost: removesLost)
                     } catch let error as BucketError
-                        where [.noBucket, .failed].contains(error.kind)
+                        where [.noBucket, .failed, .notCurrent].contains(error.kind)
                     {
                         // The bucket is gone, or its descriptor has not arrived, so it serves no name.
                         let stored = StoredBucket(name, on: site)
