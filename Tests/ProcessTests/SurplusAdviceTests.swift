@@ -97,6 +97,9 @@ extension BlackBox {
             let other = try AdminCluster(servers: 1)
             let (fid, id) = try cluster.firstFile("000")
             let (_, otherID) = try other.firstFile("000")
+            // Clusters begin at random keys, so the same key with another cookie is arranged.
+            let key = fid.dropFirst(id.count + 1).dropLast(8)
+            try other.put("another file", "\(otherID),\(key)0badc0de", on: 0)
             try cluster.plant("\(other.directory(0))/\(otherID).dat", as: id, on: 1)
             try cluster.start()
             let merge = try cluster.advice("volume merge -node") + " -yes"

@@ -14,9 +14,10 @@ extension Volume {
         state.withLock { ($0.counts.ages.firstWrite, $0.counts.ages.formerSize) }
     }
 
-    /// Returns the deletes that a server reports.
+    /// Returns the deletes as a server reports them, which is without their offsets.
     package func recentDeletes(by trust: ClockTrust) -> DeleteLog {
-        datedDeletes(by: trust).within(DeleteLog.reportedSeconds, of: trust.time.seconds)
+        let log = datedDeletes(by: trust).within(DeleteLog.reportedSeconds, of: trust.time.seconds)
+        return DeleteLog(numbers: log.numbers, finalThrough: log.finalThrough)
     }
 
     /// Returns the deletes, each with the latest time that it may have had.

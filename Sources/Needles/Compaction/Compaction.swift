@@ -221,6 +221,15 @@ struct CompactionCopier {
         return true
     }
 
+    /// Appends an intact tombstone for one whose time is lost; `time` is in Unix nanoseconds.
+    mutating func replaceDamaged(tombstone: RecordHeader, at time: UInt64) throws(NeedleError) {
+        let time = max(time, builder.counts.lastAppend + 1)
+        Record.encodeDelete(
+            key: tombstone.id, cookie: tombstone.cookie, version: target.version, now: time,
+            into: &buffer)
+        try buffered(tombstone.id, size: 0, .tombstone(at: time))
+    }
+
     /// Waits as long as the rate limit demands for some bytes.
     mutating func pay(_ bytes: UInt64) { pacer.pay(Int(bytes), unless: isOver) }
 

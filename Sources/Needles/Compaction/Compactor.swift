@@ -194,7 +194,7 @@ struct Compactor: ~Copyable, Sendable {
                 try copier.copyLive(key, entry, now: now)
             }
             func check() throws(NeedleError) { try checkAbort(of: volume) }
-            try history?.copyReplacedVersions(with: &copier, now: now, checkAbort: check)
+            try history?.copyReplacedVersions(with: &copier, checkAbort: check)
             try young?.copy(before: replayed, with: &copier, checkAbort: check)
             try history?.replay(with: &copier, now: now, checkAbort: check)
             try copier.finishLive(now: now)

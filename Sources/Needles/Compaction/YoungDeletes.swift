@@ -26,7 +26,7 @@ struct YoungDeletes: Sendable {
 
     /// Returns whether a record is from after the cutoff.
     func includes(_ record: ScannedRecord) -> Bool {
-        // Formats before version 3 have no append times.
+        // Damaged records, and formats before version 3, have no append times.
         guard record.appendedAt > 0, record.appendedAt <= now + Record.toleratedLead else {
             return record.offset >= start
         }
@@ -46,10 +46,15 @@ struct YoungDeletes: Sendable {
             var cursor = RecordCursor(data, from: position, to: end)
             while !cursor.isAtEnd {
                 try checkAbort()
-                if let record = try cursor.nextIfDelete(), includes(record),
-                    try copier.copyLastVersion(before: record)
+                if let step = try cursor.nextUnlessFile(), let record = step.indexed,
+                    record.isDelete,
+                    includes(record), try copier.copyLastVersion(before: record)
                 {
-                    try copier.copyAppended(record)
+                    if case .record = step {
+                        try copier.copyAppended(record)
+                    } else {
+                        try copier.replaceDamaged(tombstone: record.header, at: now)
+                    }
                 }
                 copier.pay(min(cursor.position - position, UInt64(PositionedBuffer.window)))
                 position = cursor.position

@@ -1,4 +1,5 @@
 import Model
+import Platform
 
 /// The part of a names volume's history that a compaction keeps, so that it can still be rewound.
 ///
@@ -6,7 +7,7 @@ import Model
 /// later records in their order.
 struct YoungHistory {
     /// The number of earlier versions that are in memory at a time.
-    static let versionLimit = 1 << 20
+    private static let versionLimit = 1 << 20
 
     /// The offset of the first record that is young.
     private(set) var start: UInt64
@@ -28,12 +29,18 @@ struct YoungHistory {
         self.end = end
         start = end
         var isComplete = data.superBlock.revision == 0
+        var followsUndated = false
         var cursor = RecordCursor(data, to: end, of: volume)
         do throws(NeedleError) {
             while let step = try cursor.next() {
-                guard let record = Self.change(step) else { return nil }
+                guard let record = Self.change(step) else {
+                    guard start == end, try hasKnownKey(step) else { return nil }
+                    followsUndated = true
+                    continue
+                }
                 guard start == end else { continue }
-                if isComplete, young.includes(record) {
+                // The history can begin only after a change whose time is lost.
+                if !exchange(&followsUndated, with: false), isComplete, young.includes(record) {
                     start = record.offset
                     continue
                 }
@@ -49,7 +56,19 @@ struct YoungHistory {
             // A bad sector among the garbage must not keep the volume from its vacuum.
             return nil
         }
-        guard isComplete else { return nil }
+        guard isComplete, !followsUndated else { return nil }
+    }
+
+    /// Returns whether a damaged step is certainly a change of the name that it shows.
+    private func hasKnownKey(_ step: RecordCursor.Step) throws(NeedleError) -> Bool {
+        guard step.indexed?.header.id != HistoryMark.key else { return false }
+        switch step {
+        case .damage(let damage): return damage.confirmedRecord != nil
+        case .record(let record):
+            guard record.doubt == .metadata else { return false }
+            if Record.padding(size: record.header.size, version: data.version) >= 4 { return true }
+            return try !data.mayHaveChangedKey(record)
+        }
     }
 
     /// Returns the change that a step stands for, or `nil` if its key or time is in doubt.
@@ -67,7 +86,7 @@ struct YoungHistory {
 
     /// Copies the version that each name had at ``start``, unless the copier has the name already.
     func copyReplacedVersions(
-        with copier: inout CompactionCopier, limit: Int = versionLimit, now: UInt64,
+        with copier: inout CompactionCopier,
         checkAbort: () throws(NeedleError) -> Void
     ) throws(NeedleError) {
         var first = NeedleKey?.some(0)
@@ -82,15 +101,17 @@ struct YoungHistory {
                 else { continue }
                 copier.pay(record.length)
                 let entry = IndexEntry(
-                    offset: record.offset, size: record.header.size, check: record.check)
+                    offset: record.offset, size: record.header.size,
+                    check: record.doubt == nil ? record.check : record.check.spoiled)
                 versions[key] = record.isDelete ? nil : entry
-                guard versions.count > limit else { continue }
-                high = versions.keys.sorted()[limit / 2]
+                guard versions.count > Self.versionLimit else { continue }
+                high = versions.keys.sorted()[Self.versionLimit / 2]
                 versions = versions.filter { [high] in $0.key <= high }
             }
             for (key, entry) in versions.ascending {
                 try checkAbort()
-                try copier.copyLive(key, entry, now: now)
+                // The stand-in for a damaged version must precede the history too.
+                try copier.copyLive(key, entry, now: latest / 1_000_000_000)
             }
             first = high < .max ? high + 1 : nil
         }

@@ -63,9 +63,14 @@ extension DataFile {
         known.revision = UInt16(stored[4]) << 8 | UInt16(stored[5])
         guard !stored.starts(with: known.bytes) else { return nil }
         let data = DataFile(volume: volume, file: file, superBlock: known)
-        if checkpoint.lastRecord > 0 { return try checkpoint.hasLastRecord(of: data) ? data : nil }
-        // The index of a volume that was still empty knows no record, so the records must agree with it.
         let length = try disk { () throws(DiskError) in try file.length() }
+        if checkpoint.lastRecord > 0 {
+            // A lost first block has taken records with it, so the replica must not seem whole.
+            let isLost = stored.allSatisfy { $0 == 0 }
+            guard !isLost, try checkpoint.hasLastRecord(of: data) else { return nil }
+            return data
+        }
+        // The index of a volume that was still empty knows no record, so the records must agree with it.
         guard !known.ttl.isNone, try data.confirmsTTL(end: length) else { return nil }
         return data
     }

@@ -99,6 +99,23 @@ extension DataFile {
         return (0..<room).map { $0 < 4 ? UInt8(truncatingIfNeeded: metaCRC >> (24 - 8 * $0)) : 0 }
     }
 
+    /// Returns whether a record's short metadata CRC would match if one bit of its key were flipped.
+    func mayHaveChangedKey(_ record: ScannedRecord) throws(NeedleError) -> Bool {
+        var head = try readBuffer(file, at: record.offset, count: LargeRecord.headLength)
+        let start = record.offset + UInt64(LargeRecord.headLength) + record.dataLength
+        var padding = try readBuffer(file, at: start, count: Int(record.end - start))
+        let room = Record.padding(size: record.header.size, version: version)
+        guard let rest = padding.readSlice(length: max(0, padding.readableBytes - room)) else {
+            return true
+        }
+        return (0..<64).contains { (bit: NeedleKey) in
+            head.setInteger(record.header.id ^ 1 << bit, at: 4)
+            let crc = CRC32C.checksum(
+                rest.readableBytesSpan, continuing: CRC32C.checksum(head.readableBytesSpan))
+            return padding.readableBytesView.elementsEqual(Self.padding(crc: crc, room: room))
+        }
+    }
+
     /// Returns whether corruption could have flipped exactly `bits` in the record's stored cookie.
     func isCookieDamaged(_ entry: IndexEntry, by bits: UInt32) -> Bool {
         if let fault = try? metaCRCFault(entry) { return fault.cookieChange == bits }

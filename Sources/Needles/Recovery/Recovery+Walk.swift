@@ -151,6 +151,11 @@ extension Recovery {
             }
             switch step {
             case .record(let record):
+                if record.isChanged {
+                    let file = DamagedFile(
+                        cookie: nil, offset: record.offset, found: MetaCRCFault.text)
+                    walk.note(record.header.id, file)
+                }
                 guard record.doubt == .key else { continue }
                 walk.unreadable.append(record.offset..<record.end)
                 noteGap(record.offset..<record.end, MetaCRCFault.text, &walk)

@@ -214,9 +214,14 @@ struct RecordCursor: Sendable {
 
     /// Advances by one step without verifying the data of files; returns it if it is a delete.
     mutating func nextIfDelete() throws(NeedleError) -> ScannedRecord? {
-        if pendingGap == nil, try scanner.skipFile() { return nil }
-        guard case .record(let record) = try next(), record.isDelete else { return nil }
+        guard case .record(let record) = try nextUnlessFile(), record.isDelete else { return nil }
         return record
+    }
+
+    /// Advances by one step, and returns it unless it is a file, whose data is then not verified.
+    mutating func nextUnlessFile() throws(NeedleError) -> Step? {
+        if pendingGap == nil, try scanner.skipFile() { return nil }
+        return try next()
     }
 
     /// Reads the last damage again, and continues after its record if a writer has completed it.
@@ -261,12 +266,14 @@ struct RecordCursor: Sendable {
         }
         let isKnown = record.metaCRC != .broken || record.hasZeroPadding
         // No master assigns the key 0, so other padding does not explain that.
-        if isOwnAndSynced(record.offset), record.metaCRC == .broken,
-            record.fault?.isInMetaCRC != true, data.version == 3
+        let isLong = Record.padding(size: record.header.size, version: data.version) >= 4
+        if isOwnAndSynced(record.offset), record.metaCRC == .broken, data.version == 3,
+            !isLong || record.fault?.isInMetaCRC == false
         {
-            // A short metadata CRC cannot tell which byte has changed, and it may be one of the key.
-            record.doubt = .key
+            record.isChanged = true
             record.check = record.check.spoiled
+            let mayBeKey = isLong || (try? data.mayHaveChangedKey(record)) != false
+            record.doubt = mayBeKey ? .key : .metadata
         } else if expectsMetaCRC || record.header.id == 0, record.fault?.isInMetaCRC == false {
             record.doubt = .key
         } else if !isKnown, brokenRun < Self.longestBrokenRun {
@@ -274,7 +281,6 @@ struct RecordCursor: Sendable {
         }
         followsMetaCRC = record.metaCRC == .own
         // A few bytes of other padding often look like SeaweedFS's by chance.
-        let isLong = Record.padding(size: record.header.size, version: data.version) >= 4
         if !isKnown { brokenRun += 1 } else if followsMetaCRC || isLong { brokenRun = 0 }
         if record.appendedAt <= Counts.latestTime {
             lastAppend = max(lastAppend, record.appendedAt)

@@ -26,6 +26,8 @@ struct ScannedRecord {
     var hasZeroPadding = false
     /// What a broken metadata CRC calls into question; ``RecordCursor`` sets it.
     var doubt: Doubt?
+    /// Whether weed is known to have written a metadata CRC that no longer matches.
+    var isChanged = false
     var lifetime: Lifetime?
     /// The length of the data; 0 unless the scanner has verified it.
     var dataLength: UInt64 = 0

@@ -135,6 +135,9 @@ extension Volume {
             }
             guard let generation, generation.data === data else { return }
             try? generation.index.storeChecks(of: entries.sorted { $0.key < $1.key })
+            // Such an index also lacks the copy of the superblock, which the next checkpoint adds.
+            state.withLock { $0.hasUnsavedChange = true }
+            changeSignal.raise()
         }
     }
 }

@@ -24,8 +24,6 @@ import Locks
 struct CommitBatch: ~Copyable {
     /// The number of buffered bytes at which a batch is full.
     static let bytes = 4 << 20
-    /// The chunk size for copying a ``Spool`` file; writeback of a chunk overlaps the next copy.
-    private static let writebackBytes: UInt64 = 4 << 20
 
     /// The empty containers that a batch leaves for the next, so that a small one allocates nothing.
     struct Spare: Sendable {
@@ -486,7 +484,9 @@ struct CommitBatch: ~Copyable {
         do throws(DiskError) {
             try data.file.reserve(at: offset, length: length)
             try data.file.write(bytes.extracting(0..<headLength), at: offset)
-            try copy(spool, to: dataStart, syncFollows: mustSync || write.forceSync)
+            try spool.copy(
+                to: data.file, at: dataStart, syncFollows: mustSync || write.forceSync,
+                bypass: volume.environment.bypass)
             try data.file.write(
                 bytes.extracting(headLength..<bytes.byteCount), at: dataStart + spool.length)
             bufferStart = offset + length
@@ -500,19 +500,6 @@ struct CommitBatch: ~Copyable {
             lifetimes.append((offset, lifetime))
         }
         return encoded
-    }
-
-    private func copy(_ spool: Spool, to offset: UInt64, syncFollows: Bool) throws(DiskError) {
-        if syncFollows, let bypass = volume.environment.bypass,
-            try bypass.copy(spool, to: data.file, at: offset)
-        {
-            return
-        }
-        for start in stride(from: 0, to: spool.length, by: Int(CommitBatch.writebackBytes)) {
-            let count = min(CommitBatch.writebackBytes, spool.length - start)
-            try data.file.copy(from: spool.file, at: start, to: offset + start, length: count)
-            if syncFollows { data.file.startWriteback(at: offset + start, length: count) }
-        }
     }
 
     /// Writes the buffered records once they reach `bytes`, so that the disk works while the rest of

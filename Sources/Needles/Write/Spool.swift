@@ -50,4 +50,19 @@ public final class Spool: Sendable {
     public func read(at offset: UInt64, upTo count: Int) throws(NeedleError) -> ByteBuffer {
         try readBuffer(file, at: offset, count: count)
     }
+
+    /// The bytes that are copied at a time; the writeback of one piece overlaps the next copy.
+    private static let writebackBytes: UInt64 = 4 << 20
+
+    /// Copies the bytes into a data file, past the page cache if `bypass` says so and a sync follows.
+    func copy(to target: any DiskFile, at offset: UInt64, syncFollows: Bool, bypass: CacheBypass?)
+        throws(DiskError)
+    {
+        if syncFollows, let bypass, try bypass.copy(self, to: target, at: offset) { return }
+        for start in stride(from: 0, to: length, by: Int(Self.writebackBytes)) {
+            let count = min(Self.writebackBytes, length - start)
+            try target.copy(from: file, at: start, to: offset + start, length: count)
+            if syncFollows { target.startWriteback(at: offset + start, length: count) }
+        }
+    }
 }

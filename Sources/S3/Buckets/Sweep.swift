@@ -159,7 +159,8 @@ package struct Sweep: Sendable {
             throw BucketError(
                 .failed,
                 "\(unexplained) of its \(second.fileCount) files have no name for no known reason, as after a "
-                    + "loss of names; if no object is missing, delete them with `weed bucket sweep -force \(bucket.name)`",
+                    + "loss of names; if no object is missing, delete them with "
+                    + "`weed bucket sweep -force \(bucket.name)`",
                 finding: .sweepWaiting
             )
         }

@@ -1,5 +1,6 @@
 import Replication
 import Bytes
+import HTTPClient
 import Log
 package import Model
 package import Needles
@@ -84,12 +85,12 @@ enum ManifestDeletion {
 extension WritePath {
     /// Deletes the chunks that only an overwritten manifest had, and then calls `completion` on any thread.
     ///
-    /// The upload has succeeded, so a chunk that cannot be deleted is only logged.
+    /// The upload has succeeded, so a chunk that cannot be deleted is only logged, and a slow
+    /// volume delays `completion` by no more than two seconds.
     func deleteChunks(
         of replaced: ReplacedManifest, then completion: @escaping @Sendable () -> Void
     ) {
-        Task {
-            defer { completion() }
+        let deletion = Task {
             let id = replaced.id
             let unused: [FileID]
             do {
@@ -108,6 +109,11 @@ extension WritePath {
                             + "volume \(volume): \(error)")
                 }
             }
+        }
+        Task {
+            // The limit cancels only the task that waits, so the deletion continues.
+            _ = await Task { await deletion.value }.value(within: .seconds(2))
+            completion()
         }
     }
 

@@ -165,6 +165,23 @@ import Testing
         }
     }
 
+    @Test func aFlippedTimeInATombstoneOrInOldGarbageCostsNothing() throws {
+        for collection in ["", try Self.names] {
+            let bench = makeBench(collection)
+            let volume = try bench.create()
+            defer { volume.close() }
+            let cutoff = try fill(volume)
+            let tombstones = try records(bench).filter(\.isDelete)
+            let flipped = try #require(collection.isEmpty ? tombstones.last : records(bench).first)
+            let padding = Record.padding(size: flipped.header.size, version: 3)
+            try bench.scratch.edit(bench.dataFile) { $0[Int(flipped.end) - padding - 2] ^= 1 }
+            try compact(volume, after: cutoff)
+            #expect(try undeletable(in: volume) == [2])
+            guard !collection.isEmpty else { continue }
+            #expect(try history(of: volume).beginning / 1_000_000_000 <= cutoff)
+        }
+    }
+
     @Test func damageEndsTheHistoryButKeepsYoungDeletes() throws {
         let bench = makeBench(try Self.names)
         let volume = try bench.create()

@@ -79,6 +79,30 @@ import Testing
         try volume.put(1, [1])
     }
 
+    @Test(arguments: 0..<8, [false, true]) func aFlippedBitCostsOneFileUnlessItMayBeInTheKey(
+        length: Int, isInKey: Bool
+    ) throws {
+        let clock = ManualClock()
+        let bench = Bench(clock: { clock.now })
+        bench.tracksSyncs = true
+        var volume = try bench.create()
+        for key in NeedleKey(1)...3 { try volume.put(key, pattern(key, 9 + length)) }
+        volume.abandonWithoutClosing()
+        let record = try records(bench)[1]
+        try bench.scratch.edit(bench.dataFile) {
+            $0[Int(isInKey ? record.offset + 11 : record.end - 1)] ^= 4
+        }
+        volume = try bench.open().volume
+        defer { volume.close() }
+        for key in NeedleKey(1)...3 {
+            let found = Result { try volume.read(key, cookie: 0xc0ffee)?.allBytes() }
+            if case .success(let bytes) = found { #expect(bytes == pattern(key, 9 + length)) }
+        }
+        // A metadata CRC of one byte is often explained by some bit of the key too.
+        guard !isInKey, Record.padding(size: record.header.size, version: 3) > 1 else { return }
+        #expect(!volume.isIncomplete && volume.damagedFileCount <= 1)
+    }
+
     @Test func aTornRecordAfterTheSyncedEndIsCutOff() throws {
         try bench.scratch.edit(bench.dataFile) { bytes in
             bytes = Array(bytes[..<changes[1].upperBound]) + bytes[changes[0]].prefix(700)

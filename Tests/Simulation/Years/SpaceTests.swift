@@ -188,10 +188,10 @@ import Testing
             let site = try Site([[("", UInt64(gibibytes))]])
             let volumes = try (0..<6).map { _ in try site.upload(10 << 10) }
             site.delete(0.15, in: volumes[0])
-            for seconds in [900, day] {
-                site.wait(seconds)
-                #expect(volumes[0].replicas[0].revision == revision)
-            }
+            site.wait(900)
+            #expect(volumes[0].replicas[0].revision == 0)
+            site.wait(day + 900)
+            #expect(volumes[0].replicas[0].revision == revision)
         }
     }
 

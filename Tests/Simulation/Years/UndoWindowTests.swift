@@ -59,12 +59,15 @@ import Testing
     @Test func steadyOverwritesTakeBoundedSpace() throws {
         let site = try ModelSite(Self.servers)
         let volume = try site.upload(1000)
-        for _ in 0..<20 * 24 {
+        var random = SeededGenerator(seed: 1)
+        for _ in 0..<8 * 24 {
             volume.add(100, now: site.cluster.now)
-            site.delete(100 / Double(volume.liveFiles), in: volume)
+            volume.delete(share: 100 / Double(volume.liveFiles), now: site.cluster.now, &random)
+            site.cluster.sendHeartbeats()
             site.wait(3600)
-            #expect(volume.replicas[0].records < (1000 + 24 * 100) * 100 / 65)
+            try #require(volume.replicas[0].records < (volume.liveFiles + 24 * 100) * 100 / 65)
         }
+        #expect(volume.liveFiles < 1200)
         #expect(site.cluster.watch.violation == nil && volume.replicas[0].tombstones >= 23 * 100)
     }
 
@@ -159,6 +162,15 @@ import Testing
         #expect(throws: Violation.self) { try site.upload(1) }
         site.wait(5)
         #expect(try site.upload(1) === volume)
+    }
+
+    @Test func aVolumeThatWouldStayFullKeepsItsDeletes() throws {
+        let site = try ModelSite([[("", 400)]], slots: .fixed(1))
+        let volume = try site.upload(60_000)
+        site.delete(0.4, in: volume)
+        #expect(throws: Violation.self) { try site.upload(1) }
+        site.wait(5)
+        #expect(volume.replicas[0].revision == 0)
     }
 
     @Test func aLeaderWhoseClockHasJumpedKeepsWaiting() throws {

@@ -348,11 +348,13 @@ def repaired(lab, _):
     # The names return to a snapshot, and so refer to a deleted chunk.
     lab.stop(server := lab.servers[0])
     snapshot = {path: path.read_bytes() for path in server.directory.glob("s3names_*") if path.is_file()}
+    synced = (server.directory / "volumes.synced").read_bytes()
     lab.join(server), s3.put("pics/c", b"new")
     lab.wait("the delete of the old chunk", lambda: "0 of 3" in lab.run("bucket sweep -dryRun pics"))
     lab.stop(server)
     for path in server.directory.glob("s3names_*"):
         path.write_bytes(snapshot[path]) if path in snapshot else path.unlink()
+    (server.directory / "volumes.synced").write_bytes(synced)
     lab.join(server), lab.healthy()
     follow(lab, lab.run("bucket sweep -dryRun pics", code=1), "bucket check", says='"c": restored')
     lab.stored_bytes()

@@ -31,7 +31,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from search_path import ROOT
 from cells import check
-from checked_files import Files, digest
+from checked_files import DELETED, Files, digest
 from failed_disks import FAILED, Disk
 from harness import LOOPBACK
 from local_cluster import Cluster, Node, run_scenarios
@@ -286,10 +286,12 @@ def chunks(lab, files):
     for server in a.servers + b.servers:
         check((found := b.request(server.port, f"/{manifest}").headers).get("color") == "green", f"{server.name} sends {found}")
     lab.process.kill()
+    content = files.request("GET", chunk).body
     files.change(manifest, b"no longer a manifest"), files.change(manifest, None)
+    files.expect(chunk, {DELETED})
     lab.start_process()
     lab.synced(b, files)
-    check(not any(path.read_bytes().count(files.request("GET", chunk).body) > 1 for path in b.base.glob("*/*.dat")), "the chunk was copied twice")
+    check(not any(path.read_bytes().count(content) > 1 for path in b.base.glob("*/*.dat")), "the chunk was copied twice")
 
 
 def drawbacks(lab, files):

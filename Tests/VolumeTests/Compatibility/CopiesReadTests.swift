@@ -175,7 +175,7 @@ struct CopiesReadTests {
 
             let file = URL(fileURLWithPath: cluster[0].directory + "/3.dat")
             let handle = try FileHandle(forUpdating: file)
-            try handle.write(contentsOf: Data([99]))
+            try handle.write(contentsOf: Data(count: 512))
             try handle.close()
             try await cluster.restart(0) { $0.readMode = .local }
             #expect(cluster[0].service.store.failedVolumes.keys.sorted() == [3])

@@ -19,6 +19,8 @@ final class UndoShortages {
         let member: ObservedReplica
         /// The bytes of the pool that one byte of the volume takes.
         let weight: Double
+        /// The bytes above the volume's size limit, whose removal makes no room.
+        var surplus = 0.0
         /// The share of garbage without which there is no vacuum.
         let threshold: Double
         let window: UndoWindow
@@ -40,7 +42,8 @@ final class UndoShortages {
         func gain(through second: UInt64) -> Double {
             let kept = log.after(max(second, usualCutoff)).bytes
             let dropped = Double(member.info.deletedByteCount) - Double(kept)
-            return dropped > threshold * Double(member.info.size) ? weight * dropped : 0
+            return dropped > threshold * Double(member.info.size)
+                ? max(0, weight * dropped - surplus) : 0
         }
 
         /// Returns the second of the last delete that goes, which is later if the rest cannot be kept.
@@ -120,7 +123,9 @@ final class UndoShortages {
             else { continue }
             let intake = Intake(set, in: map)
             if intake.isFull {
-                candidates.append(candidate(set, bytes: Double(intake.size), room: nil, planner))
+                var full = candidate(set, bytes: Double(intake.size), room: nil, planner)
+                full?.surplus = max(0, Double(intake.size) - Double(intake.sizeLimit))
+                candidates.append(full)
             } else {
                 needed -= Double(intake.sizeLimit) - Double(intake.size)
             }
