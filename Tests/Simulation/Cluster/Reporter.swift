@@ -74,7 +74,8 @@ struct Reporter {
         let before = exchange(&listed, with: [])
         for (volume, status) in zip(open, statuses) {
             guard var status else { continue }
-            status.history.deletes = volume.state.withLock { $0.deleteLog }
+            let log = volume.state.withLock { $0.deleteLog }
+            status.history.deletes = DeleteLog(numbers: log.numbers, finalThrough: log.finalThrough)
             guard !server.isOver(volume) else {
                 report.absences[volume.id] = .expired
                 continue
