@@ -80,21 +80,22 @@ import Testing
         }
     }
 
-    @Test func anAutomaticVacuumWaitsForTheStandby() {
+    @Test func anAutomaticVacuumKeepsTheDeletesThatTheStandbyLacks() {
         play(catching: [:]) { m, files in
             let vacuum = JobRequest.vacuum(threshold: 0, isAutomatic: true)
             m.killProcesses()
             for file in files.prefix(2) { try m.change(file, on: m.a, isDelete: true) }
             try m.run(for: 6 * second)
             try m.job(vacuum)
-            try m.expect(m.a.world.coverage.counts["compactions"] == nil)
+            let compactions = m.a.world.coverage.counts["compactions"] ?? 0
+            // After the crash, a delete without its tombstone would be a dispute.
             m.a.world.machines[0].crash()
             m.a.world.machines[0].start()
             m.startProcess()
             try m.awaitSync()
             try m.run(for: 12 * second)
             try m.job(vacuum)
-            try m.expect(m.a.world.coverage.counts["compactions"] == 1)
+            try m.expect(m.a.world.coverage.counts["compactions"] == compactions + 1)
         }
     }
 
