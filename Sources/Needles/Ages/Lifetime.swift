@@ -1,6 +1,6 @@
 import Bytes
 import Model
-import Platform
+package import Platform
 
 /// When a file with a TTL expires.
 struct Lifetime: Equatable {
@@ -70,6 +70,26 @@ struct Lifetime: Equatable {
         isExact = false
         seconds = row.expiry - min(row.expiry, row.summary.appendTime / 1_000_000_000)
     }
+
+    /// Returns whether clients find the file expired in the Unix second `now`.
+    ///
+    /// They go by the wall clock, because an early 404 destroys nothing. The time that the clock
+    /// has skipped does not count, as for a vacuum.
+    func isOver(at now: UInt64, corrections: @autoclosure () -> [TrustedTime.Correction]) -> Bool {
+        // A correction only postpones the end, so the read of a live file takes no lock.
+        guard now > lastSecond else { return false }
+        return TrustedTime(seconds: now, corrections: corrections())
+            .isOver(lastSecond: lastSecond, lifetime: seconds)
+    }
+}
+
+extension StoredNeedle {
+    /// Returns whether clients find the file expired, by a clock that has had these corrections.
+    package func isExpired(
+        at now: UInt64, corrections: @autoclosure () -> [TrustedTime.Correction]
+    ) -> Bool {
+        Lifetime(self)?.isOver(at: now, corrections: corrections()) ?? false
+    }
 }
 
 extension Volume {
@@ -77,16 +97,8 @@ extension Volume {
     package func hasExpired(_ needle: StoredNeedle) -> Bool { hasExpired(Lifetime(needle)) }
 
     /// Returns whether clients find a file with this lifetime expired.
-    ///
-    /// They go by the wall clock, because an early 404 destroys nothing. The time that the clock
-    /// has skipped does not count, as for a vacuum.
     func hasExpired(_ lifetime: Lifetime?) -> Bool {
-        guard let lifetime else { return false }
-        let now = wallSeconds
-        // A correction only postpones the end, so the read of a live file takes no lock.
-        guard now > lifetime.lastSecond else { return false }
-        return TrustedTime(seconds: now, corrections: environment.trustedTime.corrections)
-            .isOver(lastSecond: lifetime.lastSecond, lifetime: lifetime.seconds)
+        lifetime?.isOver(at: wallSeconds, corrections: environment.trustedTime.corrections) ?? false
     }
 
     /// Returns whether a file has expired and will stay so, which makes its delete unnecessary.

@@ -34,6 +34,8 @@ package struct ReadOnlyVolume {
     /// The length of the data file.
     package let length: UInt64
     private let state: Volume.State
+    /// The time that a server of this directory would not count toward the age of files.
+    private let corrections: [TrustedTime.Correction]
     /// Whether a gap may hide the newest record of some keys, even if it has been compacted away.
     package var hasDoubtfulKeys: Bool
     private var data: DataFile { state.generation.data }
@@ -77,6 +79,14 @@ package struct ReadOnlyVolume {
         self.state = state
         hasDoubtfulKeys = state.counts.doubtfulEnd > 0
         id = paths.name.id
+        let clock = TrustedClock()
+        ClockFile.resume(
+            clock, from: [paths.directory], on: source, newest: state.counts.lastAppend)
+        corrections = clock.time.corrections
+    }
+
+    private func hasExpired(_ needle: StoredNeedle) -> Bool {
+        needle.isExpired(at: WallClock.seconds, corrections: corrections)
     }
 
     /// Copies a volume's index files, and returns the paths of the volume with that copy.
@@ -125,7 +135,7 @@ package struct ReadOnlyVolume {
     package func read(_ key: NeedleKey) throws(NeedleError) -> StoredNeedle? {
         guard let entry = try liveEntry(key) else { return nil }
         let needle = try data.read(key, entry)
-        return needle.isExpired(at: WallClock.seconds) ? nil : needle
+        return hasExpired(needle) ? nil : needle
     }
 
     /// Reads the last version of a file, even if that has been deleted since.
@@ -233,7 +243,7 @@ package struct ReadOnlyVolume {
         let range = entry.offset..<entry.offset + data.length(size: entry.size)
         do throws(NeedleError) {
             let needle = try data.read(key, entry)
-            guard isLive, !needle.isExpired(at: WallClock.seconds) else {
+            guard isLive, !hasExpired(needle) else {
                 return .obsolete(needle, range, isTombstone: entry.size == 0)
             }
             return .file(needle, range)

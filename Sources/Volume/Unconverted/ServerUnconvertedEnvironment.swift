@@ -2,6 +2,7 @@ import Erasure
 import Model
 import Needles
 import PeerCalls
+import Platform
 import RPC
 import ReplicaControl
 import Shards
@@ -114,6 +115,7 @@ struct ServerUnconvertedEnvironment: UnconvertedEnvironment {
     func statusChanged() { base.statusChanged() }
     var now: Duration { base.now }
     var wallClock: UInt64 { base.wallClock }
+    var clockCorrections: [TrustedTime.Correction] { base.directories.store.clock.time.corrections }
     func random() -> UInt64 { base.random() }
 }
 

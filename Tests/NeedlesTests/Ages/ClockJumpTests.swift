@@ -176,6 +176,19 @@ private struct ClockSimulation {
         #expect(try compact().needlesAfter == 0)
     }
 
+    @Test func anOfflineReadSkipsTheGapsOfItsDirectory() throws {
+        let bench = try benchWithExpiredFiles(10)
+        func isServed() throws -> Bool {
+            try ReadOnlyVolume(directory: bench.scratch.path, indexDirectory: nil, name: bench.name)
+                .read(10) != nil
+        }
+        #expect(try !isServed())
+        let then = Int64(WallClock.seconds) - 30 * 86_400
+        let stopped = "2 77 \(then) 0 \(then) \(then) \(then) \(then)\n0 \(then)\n"
+        try bench.scratch.write("clock.state", Array(stopped.utf8))
+        #expect(try isServed())
+    }
+
     @Test func theFirstFormatOfTheClockFileStaysReadable() throws {
         let bench = Bench()
         let machine = Machine()

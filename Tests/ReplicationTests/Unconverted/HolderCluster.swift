@@ -114,6 +114,7 @@ final class HolderCluster: Sendable {
         func statusChanged() {}
         var now: Duration { cluster.state.withLock { $0.now } }
         var wallClock: UInt64 { 4_000_000_000_000_000_000 }
+        var clockCorrections: [TrustedTime.Correction] { [] }
         func random() -> UInt64 { .random(in: 1 ... .max) }
 
         func servers(of id: VolumeID) throws(StepError) -> [PeerAddress] {

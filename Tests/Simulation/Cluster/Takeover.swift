@@ -263,6 +263,7 @@ final class Takeover {
 
 extension ShardNetwork: UnconvertedEnvironment {
     func hasReplica(of id: VolumeID) -> Bool { server.machine.has(id) }
+    var clockCorrections: [TrustedTime.Correction] { [] }
 
     func servers(of id: VolumeID) throws(StepError) -> [PeerAddress] {
         let leader = try reachLeader()

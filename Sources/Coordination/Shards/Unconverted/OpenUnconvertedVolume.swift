@@ -77,7 +77,8 @@ package final class OpenUnconvertedVolume: Sendable {
                 needle = try self.needle(row, from: method) ?? needle
             }
         }
-        let isExpired = needle.isExpired(at: environment.wallClock / 1_000_000_000)
+        let isExpired = needle.isExpired(
+            at: environment.wallClock / 1_000_000_000, corrections: environment.clockCorrections)
         return cookie.map(needle.accepts) != false && !isExpired ? needle : nil
     }
 

@@ -1,5 +1,6 @@
 package import Model
 package import Needles
+package import Platform
 package import ReplicaControl
 
 /// The services that a ``UnconvertedHost`` needs from its server; calls to other servers block.
@@ -30,6 +31,8 @@ package protocol UnconvertedEnvironment: Sendable {
     var now: Duration { get }
     /// Unix nanoseconds.
     var wallClock: UInt64 { get }
+    /// The time that the wall clock has skipped, which does not count toward the age of files.
+    var clockCorrections: [TrustedTime.Correction] { get }
     func random() -> UInt64
 }
 
