@@ -95,7 +95,7 @@ struct BucketRequests {
                 let room = UndoRoom(
                     copies: layout.replication.copies, diskType: layout.diskType, directory.topology
                 )
-                reply.room = .init(usable: room.usable, beforeFilling: room.beforeFilling)
+                reply.room = .init(usable: room.usable, beforeFilling: room.beforeShortage)
                 return reply
             }
         case (.survey, let bucket?):

@@ -146,10 +146,10 @@ struct BucketRewindCommand: Previewable, Sendable {
                 "\(need) the disks have room for about \(Quantity.size(room.usable)): "
                     + "add a disk, rewind a part with -prefix, or add -force")
         }
-        // On disks that are filling already, a refusal would protect nothing.
+        // On disks that lack room already, a refusal would protect nothing.
         guard room.beforeFilling > 0, bytes > room.beforeFilling else { return }
         throw CommandFailure(
-            "\(need) after about \(Quantity.size(room.beforeFilling)) the disks are 80% full, and a "
+            "\(need) after about \(Quantity.size(room.beforeFilling)) the disks are 90% full, and a "
                 + "vacuum may then drop the versions that are left: add a disk, or start the masters "
                 + "with -vacuumIntervalSeconds=0 and add -force")
     }

@@ -70,11 +70,13 @@ struct DiskFill {
         return max(1, toAmple, used - Self.relieved * (used + usable))
     }
 
+    /// The bytes that volumes can still take before the disk lacks room.
+    var bytesBeforeShortage: Double { shortfall > 0 ? 0 : Self.short * (used + usable) - used }
+
     /// The bytes whose gain would not matter to uploads.
     var negligibleBytes: Double { max(usable / 16, min(total / 1000, Double(64 << 20))) }
 
-    var isFilling: Bool { bytesAboveHigh > 0 }
-    var bytesAboveHigh: Double { used - Self.high * (used + usable) }
+    var isFilling: Bool { used > Self.high * (used + usable) }
 
     /// The bytes that have to leave a filling disk.
     var excess: Double { used - Self.low * (used + usable) }

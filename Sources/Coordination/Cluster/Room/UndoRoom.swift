@@ -4,8 +4,8 @@ import Model
 package struct UndoRoom {
     /// The bytes that fit at all.
     package let usable: UInt64
-    /// The bytes after which a disk is filling, or 0 if one is already.
-    package let beforeFilling: UInt64
+    /// The bytes after which a disk lacks room, or 0 if that is so already.
+    package let beforeShortage: UInt64
 
     /// Counts the files once, although each is stored on `copies` servers.
     package init(copies: Int, diskType: String, _ map: some ClusterMap) {
@@ -20,6 +20,6 @@ package struct UndoRoom {
             return UInt64(shares.min() ?? 0)
         }
         usable = fit { $0.usable }
-        beforeFilling = fit { -$0.bytesAboveHigh }
+        beforeShortage = fit { $0.bytesBeforeShortage }
     }
 }
