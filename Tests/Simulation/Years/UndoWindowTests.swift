@@ -60,7 +60,7 @@ import Testing
         let site = try ModelSite(Self.servers)
         let volume = try site.upload(1000)
         var random = SeededGenerator(seed: 1)
-        for _ in 0..<8 * 24 {
+        for _ in 0..<20 * 24 {
             volume.add(100, now: site.cluster.now)
             volume.delete(share: 100 / Double(volume.liveFiles), now: site.cluster.now, &random)
             site.cluster.sendHeartbeats()

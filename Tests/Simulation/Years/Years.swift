@@ -394,15 +394,19 @@ final class Years {
     ///
     /// The leader notices within seconds that a disk lacks room, and then frees the recent deletes.
     private func fill() throws(Violation) {
-        var filling = 0
+        var known = [Int]()
         while try upload(4 << 10, for: Self.filler, otherwise: .room) {
-            let map = cluster.master.topology
-            let count = map.connectedServers.flatMap { DiskFill.all(on: $0, diskType: "", map) }
-                .count(where: \.isFilling)
-            let isShort =
-                DiskFill.isAnyShort(in: map)
-                && cluster.volumes.values.contains { $0.garbageShare > 0.1 }
-            if count > exchange(&filling, with: count) || isShort { cluster.settle() }
+            guard diskLevels != known else { continue }
+            cluster.settle()
+            known = diskLevels
+        }
+    }
+
+    /// For each disk, how many of the thresholds at which the leader acts it has crossed.
+    private var diskLevels: [Int] {
+        let map = cluster.master.topology
+        return map.connectedServers.flatMap { DiskFill.all(on: $0, diskType: "", map) }.map {
+            [$0.isFilling, $0.shortfall > 0, $0.isNearlyFull].count { $0 }
         }
     }
 
