@@ -35,8 +35,9 @@ package struct UsableSpace {
     /// Heartbeats do not say whether a limit is fixed. Without `-max`, each directory reports a
     /// multiple of 8 slots, of which 8 to 15 are free. A fixed limit can match that by chance.
     static func mayAddSlots(_ server: ServerNode, _ diskType: String) -> Bool {
-        let limits = server.storage.directorySlots.values
-            .filter { LayoutKey.canonical($0.diskType) == diskType }.map(\.maxVolumes)
+        let limits = server.storage.directories(diskType).compactMap {
+            server.storage.directorySlots[$0]?.maxVolumes
+        }
         let free = (server.storage.maxVolumes[diskType] ?? 0) - server.takenSlots(diskType)
         return free >= 8 && free <= 15 * limits.count && limits.contains { $0.isMultiple(of: 8) }
     }

@@ -14,10 +14,9 @@ extension Volume {
         state.withLock { ($0.counts.ages.firstWrite, $0.counts.ages.formerSize) }
     }
 
-    /// Returns the deletes as a server reports them, which is without their offsets.
+    /// Returns the deletes as a server reports them.
     package func recentDeletes(by trust: ClockTrust) -> DeleteLog {
-        let log = datedDeletes(by: trust).within(DeleteLog.reportedSeconds, of: trust.time.seconds)
-        return DeleteLog(numbers: log.numbers, finalThrough: log.finalThrough)
+        datedDeletes(by: trust).within(DeleteLog.reportedSeconds, of: trust.time.seconds).reported
     }
 
     /// Returns the deletes, each with the latest time that it may have had.

@@ -39,14 +39,16 @@ extension DataFile {
             found: "\(superBlock.extraLength)")
     }
 
-    /// Returns whether the superblock's TTL is beyond doubt, because one of the first records has it.
-    func confirmsTTL(end: UInt64) throws(NeedleError) -> Bool {
+    /// Returns whether the superblock has a TTL that is beyond doubt, because one of the first records has it.
+    func confirmsTTL(end: UInt64) -> Bool {
+        guard !superBlock.ttl.isNone else { return false }
         guard thin == nil, end > superBlock.firstRecord else { return true }
         var cursor = RecordCursor(self, to: end)
         let seconds = superBlock.ttl.seconds
-        return try !cursor.batch(count: 1, bytes: 1 << 20) { step in
+        let found = try? cursor.batch(count: 1, bytes: 1 << 20) { step in
             step.indexed?.lifetime?.seconds == seconds ? step : nil
-        }.isEmpty
+        }
+        return found?.isEmpty == false
     }
 
     /// Returns a file as its index knows it, if its superblock has changed and the index belongs to it.
@@ -71,8 +73,7 @@ extension DataFile {
             return data
         }
         // The index of a volume that was still empty knows no record, so the records must agree with it.
-        guard !known.ttl.isNone, try data.confirmsTTL(end: length) else { return nil }
-        return data
+        return data.confirmsTTL(end: length) ? data : nil
     }
 
     private func wrongVersion(expected: UInt8) -> NeedleError {

@@ -55,7 +55,7 @@ struct MetaCRCFault {
         /// The record does not match the check of its index entry.
         case changed
 
-        /// Whether the record is damaged, whoever wrote its padding.
+        /// Whether the record is damaged, even if another program wrote its padding.
         var provesDamage: Bool {
             if case .changed = self { true } else { fault?.changedByte != nil }
         }

@@ -64,6 +64,10 @@ struct Recovery {
         var state: Volume.State
         if let found = try stateFromIndex(&data, length) {
             state = found
+            if !state.counts.isTTLConfirmed, data.confirmsTTL(end: state.end) {
+                state.counts.isTTLConfirmed = true
+                state.hasUnsavedChange = data.thin == nil
+            }
         } else {
             try data.checkSuperBlock(length: length, index: outdated?.checkpoint)
             state = try rebuilt(data, length, info)
@@ -71,10 +75,6 @@ struct Recovery {
         // A volume of SeaweedFS stays as it is, with any space that was preallocated for it.
         if state.preparation?.hasForeignIndex != true { file.releaseSpeculativeSpace() }
         apply(info, to: &state)
-        if !data.superBlock.ttl.isNone, !state.counts.isTTLConfirmed {
-            state.counts.isTTLConfirmed = (try? data.confirmsTTL(end: state.end)) == true
-            state.hasUnsavedChange = state.counts.isTTLConfirmed && data.thin == nil
-        }
         state.countDuplicatedBase()
         report.needles = state.counts.files
         return state
@@ -404,9 +404,7 @@ struct Recovery {
             builder.counts.wasRebuiltOverGap = true
             builder.counts.gapEnd = max(builder.counts.gapEnd, end)
         }
-        if !data.superBlock.ttl.isNone {
-            builder.counts.isTTLConfirmed = (try? data.confirmsTTL(end: walk.end)) == true
-        }
+        builder.counts.isTTLConfirmed = data.confirmsTTL(end: walk.end)
         try makeDurable(data, walk)
         var checkpoint = try builder.checkpoint(at: walk.end)
         checkpoint.isDamaged = isDamaged

@@ -145,12 +145,9 @@ struct CommitBatch: ~Copyable {
         // but `checkOrder` refuses it if another change has replaced the file in the meantime.
         if write.baseRecord == nil { try write.content.checkPairs() }
         let old = try existing(write.key, forWriting: true)
+        var write = write
         if write.replacesDamage, let old, mayBeDamaged(write.key, old.entry) {
-            return try stage(
-                Operation.Write(
-                    key: write.key, cookie: write.cookie, content: write.content,
-                    checksum: write.checksum, forceSync: write.forceSync, condition: nil,
-                    completion: write.completion))
+            write = write.unconditional
         }
         if let fetched = write.baseRecord { try checkOrder(fetched, old?.entry) }
         if let old, data.isInBase(old.entry) {

@@ -138,6 +138,13 @@ enum Operation: Sendable {
             self.baseRecord = baseRecord
             self.completion = completion
         }
+
+        /// The same write without its condition.
+        var unconditional: Write {
+            Write(
+                key: key, cookie: cookie, content: content, checksum: checksum,
+                forceSync: forceSync, condition: nil, completion: completion)
+        }
     }
 
     struct Delete: Sendable {

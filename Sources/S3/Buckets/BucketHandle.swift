@@ -49,6 +49,14 @@ package final class BucketHandle: Sendable {
     /// The names volume, or 0 before the first response.
     var id: VolumeID { tiedVolume.withLock { $0 } }
 
+    /// Tells a bucket from all others, also from earlier ones of its name.
+    struct Identity: Hashable {
+        let name: BucketName
+        let id: VolumeID
+    }
+
+    var identity: Identity { Identity(name: name, id: id) }
+
     /// Returns the same bucket for a new request, whose time limit begins now.
     func renewed() -> BucketHandle { BucketHandle(name, id: id, environment, cache) }
 

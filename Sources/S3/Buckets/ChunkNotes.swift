@@ -13,16 +13,6 @@ final class LooseChunks: Sendable {}
 /// lists without suspecting a loss of names. No deletion relies on a note, so a failure to store one
 /// fails no request.
 final class ChunkNotes: Sendable {
-    private struct Bucket: Hashable {
-        let name: BucketName
-        let id: VolumeID
-
-        init(_ handle: BucketHandle) {
-            name = handle.name
-            id = handle.id
-        }
-    }
-
     private struct Owner {
         weak var chunks: LooseChunks?
 
@@ -46,7 +36,7 @@ final class ChunkNotes: Sendable {
     /// The most extents in a note, and the most of a bucket that ended requests keep waiting for one.
     private static let extentLimit = NameRecord.extentLimit
 
-    private let buckets = Mutex<[Bucket: State]>([:])
+    private let buckets = Mutex<[BucketHandle.Identity: State]>([:])
 
     /// Notes, in the background, chunks that a request is about to write.
     func expect(_ extents: [Extent], of owner: LooseChunks, in bucket: BucketHandle) {
@@ -153,7 +143,7 @@ final class ChunkNotes: Sendable {
     private func update<Value: Sendable>(_ bucket: BucketHandle, _ change: (inout State) -> Value)
         -> Value
     {
-        let key = Bucket(bucket)
+        let key = bucket.identity
         return buckets.withLock { buckets in
             var state = buckets.removeValue(forKey: key) ?? State()
             let value = change(&state)

@@ -7,25 +7,20 @@ import Model
 /// A sweep then expects that many unused files, and does not take them for a loss of names. The
 /// chunks themselves are not remembered, because a restore can give them a name again.
 final class UndeletedChunks: Sendable {
-    private struct Bucket: Hashable {
-        let name: BucketName
-        let id: VolumeID
-    }
-
     private struct Counts: Equatable {
         /// The chunks whose delete is under way.
         var pending = 0
         var failed = 0
     }
 
-    private let buckets = Mutex<[Bucket: Counts]>([:])
+    private let buckets = Mutex<[BucketHandle.Identity: Counts]>([:])
 
     func begin(_ count: Int, in bucket: BucketHandle) {
-        update(Bucket(name: bucket.name, id: bucket.id)) { $0.pending += count }
+        update(bucket.identity) { $0.pending += count }
     }
 
     func end(_ count: Int, in bucket: BucketHandle, hasFailed: Bool) {
-        update(Bucket(name: bucket.name, id: bucket.id)) { counts in
+        update(bucket.identity) { counts in
             // A stopping gateway has stored the pending ones already.
             let ended = min(count, counts.pending)
             counts.pending -= ended
@@ -53,7 +48,7 @@ final class UndeletedChunks: Sendable {
         }
     }
 
-    private func update(_ bucket: Bucket, _ change: (inout Counts) -> Void) {
+    private func update(_ bucket: BucketHandle.Identity, _ change: (inout Counts) -> Void) {
         buckets.withLock { buckets in
             var counts = buckets[bucket] ?? Counts()
             change(&counts)

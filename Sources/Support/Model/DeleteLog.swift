@@ -79,6 +79,9 @@ package struct DeleteLog: Sendable, Hashable {
             finalThrough: finalThrough)
     }
 
+    /// The log as heartbeats carry it, which is without offsets.
+    package var reported: DeleteLog { DeleteLog(numbers: numbers, finalThrough: finalThrough) }
+
     /// The form in indexes and heartbeats: the second and the bytes of each group.
     package var numbers: [UInt64] { groups.flatMap { [$0.second, $0.bytes] } }
 

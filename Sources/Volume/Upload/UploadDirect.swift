@@ -153,11 +153,10 @@ final class DirectUpload: Sendable {
         let size = UInt64(data.readableBytes)
         guard let admission = handler.replicas.admitAlone(volume) else {
             var mutation = Mutation(
-                .put(NeedleContent(body: .bytes(data), name: name, mime: mime)), fileID)
-            mutation.keepsChunks = false
+                .put(NeedleContent(body: .bytes(data), name: name, mime: mime)), fileID,
+                of: ChangeClient(exchange))
             mutation.sentName = name
             mutation.sentMime = mime
-            mutation.client = ChangeClient(exchange)
             return handler.path.submit(mutation, to: volume, on: exchange.loop) { [self] outcome in
                 switch outcome {
                 case .success(let receipt):

@@ -60,10 +60,7 @@ extension WriteHandler {
                 return (text, 0, "\(error)")
             }
         }
-        var mutation = Mutation(.delete, id)
-        mutation.client = client
-        // A server to which the delete is forwarded may find a manifest.
-        mutation.keepsChunks = false
+        let mutation = Mutation(.delete, id, of: client)
         let outcome: Mutation.Outcome
         do {
             let inShards = try await path.unconverted.delete(mutation) { _ in

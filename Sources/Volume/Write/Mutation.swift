@@ -62,7 +62,7 @@ package struct Mutation: Sendable {
     ///
     /// Only a client's own request takes them along, and no restore or copy. A forwarded change
     /// carries this setting to the next server.
-    package var keepsChunks = true
+    package private(set) var keepsChunks = true
     /// The name and content type as the client sent them, even if they are too long to store.
     var sentName: String?
     var sentMime: String?
@@ -72,6 +72,13 @@ package struct Mutation: Sendable {
     package init(_ kind: Kind, _ id: FileID) {
         self.id = id
         self.kind = kind
+    }
+
+    /// Creates a client's own change, which takes the chunks of a replaced manifest along.
+    package init(_ kind: Kind, _ id: FileID, of client: ChangeClient?) {
+        self.init(kind, id)
+        self.client = client
+        keepsChunks = false
     }
 
     init(_ copy: FileCopy, in volume: VolumeID) {

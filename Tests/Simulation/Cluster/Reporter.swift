@@ -74,8 +74,7 @@ struct Reporter {
         let before = exchange(&listed, with: [])
         for (volume, status) in zip(open, statuses) {
             guard var status else { continue }
-            let log = volume.state.withLock { $0.deleteLog }
-            status.history.deletes = DeleteLog(numbers: log.numbers, finalThrough: log.finalThrough)
+            status.history.deletes = volume.state.withLock { $0.deleteLog }.reported
             guard !server.isOver(volume) else {
                 report.absences[volume.id] = .expired
                 continue

@@ -132,9 +132,7 @@ extension VolumeRPCService {
             throw notFound(asked, isError: !skipsCookie)
         }
         let id = FileID(volume: asked.volume, key: asked.key, cookie: file.cookie ?? asked.cookie)
-        var mutation = Mutation(.delete, id)
-        mutation.client = client
-        mutation.keepsChunks = false
+        let mutation = Mutation(.delete, id, of: client)
         let outcome: Mutation.Outcome
         if file.isManifest {
             outcome = try await service.writeHandler.deleteWithChunks(mutation, volume)
