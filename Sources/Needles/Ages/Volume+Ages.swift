@@ -30,6 +30,11 @@ extension Volume {
                 state.deleteLog = state.deleteLog.redated { min($0, latest) }
                 state.hasUnsavedChange = true
             }
+            // Only a wrong clock has set such a cutoff, which says nothing about a lack of room.
+            if state.deleteLog.finalThrough > latest {
+                state.deleteLog.finalThrough = 0
+                state.hasUnsavedChange = true
+            }
             return state.deleteLog
         }
         return trust.map { log.redated($0.latestDate) } ?? log

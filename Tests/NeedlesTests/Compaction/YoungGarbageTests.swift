@@ -49,6 +49,14 @@ import Testing
         try volume.commitCompaction()
     }
 
+    @Test func theCutoffOfAClockThatWasAheadIsForgotten() throws {
+        let bench = makeBench()
+        let volume = try bench.create()
+        defer { volume.close() }
+        try compact(volume, after: fill(volume) + 29 * 86_400)
+        #expect(volume.datedDeletes(by: nil).finalThrough == 0)
+    }
+
     @Test func youngDeletesStayUntilTheyAreOld() throws {
         let bench = makeBench()
         var volume = try bench.create()
