@@ -1,14 +1,16 @@
 import Allocation
+import Locks
 import Model
+import Platform
 import ReplicaControl
 
 /// Decides which recent deletes become final early, because uploads lack room.
 ///
 /// The volumes that could make room form a *pool*: those of a disk that is nearly full, or the like
 /// volumes of a cluster without a free slot. A pool gives up its oldest deletes until it has enough.
-final class UndoShortages {
+final class UndoShortages: Sendable {
     private enum Pool: Hashable {
-        case disk([DirectoryID])
+        case disk([DirectoryID], used: Double, usable: Double)
         case slots(collection: String, ReplicaPlacement, TimeToLive, diskType: String)
     }
 
@@ -60,14 +62,31 @@ final class UndoShortages {
     /// A pool of slots needs this share of a volume to be free.
     private static let slotRoom = 0.25
 
-    /// The cutoffs of the volumes that make room, for the pools that were examined.
-    private var cutoffs: [Pool: [VolumeID: UInt64]] = [:]
+    /// The cutoffs of the volumes that make room, for the pools that were examined in one second.
+    ///
+    /// An examination passes over all volumes of a pool, and the check of each of them asks for it.
+    private let known = Mutex<(second: UInt64, cutoffs: [Pool: [VolumeID: UInt64]])>((0, [:]))
+
+    private func cutoffs(of pool: Pool, at second: UInt64, examine: () -> [VolumeID: UInt64])
+        -> [VolumeID: UInt64]
+    {
+        if let found = known.withLock({ $0.second == second ? $0.cutoffs[pool] : nil }) {
+            return found
+        }
+        let cutoffs = examine()
+        known.withLock { known in
+            if known.second != second { known = (second, [:]) }
+            known.cutoffs[pool] = cutoffs
+        }
+        return cutoffs
+    }
 
     /// Returns the Unix second through which a volume's deletes are final, if it has to make room.
     func cutoff(for set: ReplicaSet, _ planner: Planner<some ClusterMap>) -> UInt64? {
         // The deleted files of a tiered volume are in the object store.
         guard !set.isTiered, let info = set.members.first?.info else { return nil }
         let map = planner.map
+        let now = planner.conditions.trustedTime.seconds
         var seconds: [UInt64?] = []
         let places =
             set.members.map { ($0.directory, $0.server, $0.diskType) }
@@ -75,16 +94,16 @@ final class UndoShortages {
         for (directory, server, type) in places {
             for disk in DiskFill.all(on: server, diskType: type, map)
             where disk.shortfall > 0 && disk.directories.contains(directory) {
-                let pool = Pool.disk(disk.directories)
-                cutoffs[pool] = cutoffs[pool] ?? Self.cutoffs(on: disk, of: server, planner)
-                seconds.append(cutoffs[pool]?[set.id])
+                let pool = Pool.disk(disk.directories, used: disk.used, usable: disk.usable)
+                seconds.append(
+                    cutoffs(of: pool, at: now) { Self.cutoffs(on: disk, of: server, planner) }[
+                        set.id])
             }
         }
         // A vacuum frees no slot, but it lets a full volume take files again.
         if map.lacksSlots(forVolumesLike: info), Intake(set, in: map).isFull {
             let pool = Self.slots(of: set.row)
-            cutoffs[pool] = cutoffs[pool] ?? Self.cutoffs(like: set, planner)
-            seconds.append(cutoffs[pool]?[set.id])
+            seconds.append(cutoffs(of: pool, at: now) { Self.cutoffs(like: set, planner) }[set.id])
         }
         return seconds.compactMap(\.self).max()
     }

@@ -62,7 +62,8 @@ struct UndoWindow {
 
     init(_ set: ReplicaSet, _ planner: Planner<some ClusterMap>) {
         self.init(withRoom: set, planner)
-        guard hold != nil || keptShare > 0, let later = planner.shortages.cutoff(for: set, planner)
+        guard hold != nil || keptShare > 0,
+            let later = planner.scheduler.shortages.cutoff(for: set, planner)
         else { return }
         cutoff = cutoff.map { max($0, later) }
         hold = nil

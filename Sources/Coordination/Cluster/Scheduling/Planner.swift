@@ -10,8 +10,6 @@ final class Planner<Map: ClusterMap> {
     let conditions: Conditions
     let scheduler: Scheduler
     let terms: RoomTerms
-    /// Remembers its answers, each of which takes a pass over many volumes.
-    lazy var shortages = UndoShortages()
 
     init(map: Map, conditions: Conditions, scheduler: Scheduler, terms: RoomTerms = RoomTerms()) {
         self.map = map

@@ -66,6 +66,7 @@ package struct Scheduler: Sendable {
     package internal(set) var states = VolumeTable<VolumeSchedulingState>()
 
     private(set) var claims = RoomClaims()
+    let shortages = UndoShortages()
     var arrivals = ArrivalTable()
     var leases = LeasePromises()
 
