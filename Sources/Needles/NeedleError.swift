@@ -1,3 +1,4 @@
+public import FoundationEssentials
 import Glibc
 public import Model
 import Platform
@@ -5,7 +6,7 @@ import Platform
 /// An error of the storage engine.
 ///
 /// The description states where it occurred, what was expected and found, and what to do.
-public enum NeedleError: Error, Sendable, Equatable, CustomStringConvertible {
+public enum NeedleError: Error, Sendable, Equatable, CustomStringConvertible, LocalizedError {
     /// The volume does not accept writes.
     case readOnly(VolumeID, reason: String)
     /// The key exists with another cookie.
@@ -43,6 +44,10 @@ public enum NeedleError: Error, Sendable, Equatable, CustomStringConvertible {
     case inUse(directory: String, pid: Int?)
     /// The operation is not possible; the text gives the reason.
     case invalid(String)
+    /// The task of a scan or a stream was cancelled.
+    case cancelled
+    /// The shards or the remote store of a server's volume cannot be read at the moment.
+    case baseUnreachable(String)
 
     /// The message, as clients and logs show it.
     public var description: String {
@@ -73,19 +78,19 @@ public enum NeedleError: Error, Sendable, Equatable, CustomStringConvertible {
         case .noVolume(let volume): "volume \(volume) not found"
         case .notEmpty(let volume, let files):
             "delete volume \(volume): volume not empty: it holds \(files) files"
-        case .inUse(let text, NeedleError.baseMarker?): text
         case .inUse(let directory, Int(getpid())?):
             "\(directory) is in use by this process; share the open store, or close it first"
         case .inUse(let directory, let pid):
             "\(directory) is in use by "
                 + (pid.map { "pid \($0)" } ?? "another process")
                 + "; stop it first, or choose another directory"
-        case .invalid(let text): text
+        case .invalid(let text), .baseUnreachable(let text): text
+        case .cancelled: "the task was cancelled"
         }
     }
 
-    /// The error of a scan or a stream whose task was cancelled; compare with `==`.
-    public static let cancelled = NeedleError.invalid("the task was cancelled")
+    /// The ``description``, which `localizedDescription` returns too.
+    public var errorDescription: String? { description }
 
     /// The `errno` of the system call that caused this error, or `nil` if there is none.
     public var errorNumber: CInt? {
@@ -105,16 +110,8 @@ public enum NeedleError: Error, Sendable, Equatable, CustomStringConvertible {
         }
     }
 
-    /// Marks an unreachable base in place of a process id or an `errno`, which are never negative.
-    ///
-    /// A case of its own would break the switches of programs that use this library, and those
-    /// programs cannot open a thin replica.
+    /// Marks an unreachable base in place of an `errno`, which is never negative.
     static let baseMarker = Int(CInt.min)
-
-    /// Returns the error for a base that cannot be read at the moment, which is not damage.
-    package static func baseUnreachable(_ text: String) -> NeedleError {
-        .inUse(directory: text, pid: baseMarker)
-    }
 
     /// Stands for the offset of a record that may have been lost, since no record can begin there.
     private static let gapMarker = UInt64.max
@@ -138,9 +135,8 @@ public enum NeedleError: Error, Sendable, Equatable, CustomStringConvertible {
         if case .damaged(_, NeedleError.gapMarker, _, _) = self { true } else { false }
     }
 
-    /// Whether this error was made by ``baseUnreachable(_:)``.
     package var isBaseUnreachable: Bool {
-        if case .inUse(_, NeedleError.baseMarker?) = self { true } else { false }
+        if case .baseUnreachable = self { true } else { false }
     }
 }
 
@@ -159,7 +155,7 @@ func disk<R>(_ body: () throws(DiskError) -> R) throws(NeedleError) -> R {
 extension NeedleError: ClassifiedError {
     package var isPermanent: Bool {
         switch self {
-        case .inUse, .damaged, .invalid: true
+        case .inUse, .damaged, .invalid, .cancelled, .baseUnreachable: true
         default: false
         }
     }

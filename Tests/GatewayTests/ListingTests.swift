@@ -3,28 +3,35 @@ import TestSupport
 import Testing
 
 @testable import BucketStorage
+@testable import Needles
 
 /// Prefixes, delimiters and markers, on an ordered index without a volume.
 @Suite struct ListingTests {
     private static let uploads = [("a", 1), ("a", 2), ("a/x", 3), ("b", 4)] as [(String, UInt64)]
 
     private let directory: TemporaryDirectory
-    private let table: NameTable
+    private let table: OrderedIndex
 
     init() throws {
         directory = try TemporaryDirectory("listing")
-        table = try NameTable(path: directory.file("table"))
-        func row(_ name: String, upload: UInt64?) -> NameTable.Row {
+        table = try OrderedIndex(path: directory.file("table"))
+        func row(_ name: String, upload: UInt64?) -> OrderedIndex.Row {
             var record = NameRecord(upload == nil ? .object : .openUpload, tag: 1, modified: 2)
             record.name = Array(name.utf8)
             record.upload = upload.map { UploadID(time: $0, random: 0) }
-            return NameTable.Row(record, key: 3, fingerprint: 4)
+            return OrderedIndex.Row(record, key: 3, fingerprint: 4)
         }
-        try table.apply(
+        let rows =
             ["a", "a!", "a/", "a/b", "a/c/d", "a/c/e", "a0", "b--c", "é"].map {
                 row($0, upload: nil)
             }
-                + Self.uploads.map { row($0, upload: $1) })
+            + Self.uploads.map { row($0, upload: $1) }
+        // Every other row stays in memory, so that each listing merges both parts.
+        for (number, row) in rows.enumerated() where number.isMultiple(of: 2) {
+            try table.table.apply([row])
+        }
+        let recent = rows.enumerated().filter { !$0.offset.isMultiple(of: 2) }.map(\.element)
+        table.apply(recent, through: .init(file: 1, offset: 8))
     }
 
     /// Shows a common prefix in brackets, and an upload with the time in its id.

@@ -78,6 +78,21 @@ import Testing
         }
     }
 
+    @Test func `a listing after a change writes nothing`() async throws {
+        try await IndexServer.run(buckets: 1) { server in
+            #expect(try await server.list(1) == ["a"])
+            let path = try server.volume(1).orderedIndexPaths.index
+            let before = try PosixDisk().readFile(path)
+            try await server.put("b", in: 1)
+            _ = try await server.volume(1).removeValue(
+                at: RecordKey.object(Array("a".utf8)), cookie: RecordKey.cookie)
+            #expect(try await server.list(1) == ["b"])
+            await server.wait(seconds: Self.idleSeconds + 1)
+            #expect(try await server.list(1) == ["b"])
+            #expect(try PosixDisk().readFile(path) == before)
+        }
+    }
+
     @Test(arguments: [false, true], [false, true])
     func `an index that was deleted or replaced is not trusted when it is reopened`(
         isReplaced: Bool, whileOpen: Bool

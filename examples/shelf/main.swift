@@ -2,51 +2,45 @@ import Foundation
 import Needles
 
 let usage = """
-    usage: shelf DIRECTORY add FILE...     store files of up to 2 GiB, and print their keys
-           shelf DIRECTORY list            print the key, size and name of each file
-           shelf DIRECTORY get KEY         write a file to the standard output
-           shelf DIRECTORY remove KEY...   remove files, and free their space
+    usage: shelf DIRECTORY add FILE...      store files of up to 2 GiB under their paths
+           shelf DIRECTORY list [PREFIX]    print the size and path of each file
+           shelf DIRECTORY get PATH         write a file to the standard output
+           shelf DIRECTORY remove PATH...   remove all of these files or none, and free their space
+           shelf DIRECTORY copy TARGET      copy the archive into a new directory
     """
 
 struct Mistake: Error, CustomStringConvertible {
     let description: String
 }
 
-func key(_ word: String) throws -> UInt64 {
-    guard let key = UInt64(word) else { throw Mistake(description: "\(word) is not a key") }
-    return key
-}
-
-func add(_ path: String, to volume: Volume) async throws {
-    let url = URL(filePath: path)
-    let file = try FileHandle(forReadingFrom: url)
+func add(_ path: String, to shelf: BlobStore) async throws {
+    let file = try FileHandle(forReadingFrom: URL(filePath: path))
     defer { try? file.close() }
     let pieces = AsyncThrowingStream<Data, any Error> { try file.read(upToCount: 1 << 20) }
-    let key = volume.info.maxKey + 1
-    try await volume.put(
-        contentsOf: pieces, at: key, metadata: .init(name: url.lastPathComponent), if: .absent)
-    print(key)
+    try await shelf.put(contentsOf: pieces, forKey: path)
 }
 
-func run(_ command: String, _ words: [String], on volume: Volume) async throws {
+func run(_ command: String, _ words: [String], on shelf: BlobStore) async throws {
     switch (command, words.count) {
     case ("add", 1...):
-        for path in words { try await add(path, to: volume) }
-    case ("list", 0):
-        for try await key in volume.keys() {
-            guard let file = try await volume.reader(at: key) else { continue }
-            print(key, file.size, file.metadata.name ?? "")
-        }
+        for path in words { try await add(path, to: shelf) }
+    case ("list", 0...1):
+        for try await item in shelf.items(prefix: words.first) { print(item.size, item.key) }
     case ("get", 1):
-        guard let file = try await volume.reader(at: key(words[0])) else {
-            throw Mistake(description: "no file has the key \(words[0])")
+        guard let file = try await shelf.reader(forKey: words[0]) else {
+            throw Mistake(description: "there is no file \(words[0])")
         }
         for try await piece in file { try FileHandle.standardOutput.write(contentsOf: piece) }
     case ("remove", 1...):
-        var batch = Volume.Batch()
-        for word in words { batch.removeValue(at: try key(word)) }
-        try await volume.commit(batch)
-        if volume.info.garbageRatio > 0.3 { try await volume.vacuum() }
+        try await shelf.write { batch in
+            for path in words {
+                batch.require(path, .present)
+                batch.remove(path)
+            }
+        }
+        // This program ends before the store would reclaim the space by itself.
+        if shelf.reclaimableSize > shelf.fileSize / 3 { try await shelf.compact() }
+    case ("copy", 1): try await shelf.copy(to: words[0])
     default: throw Mistake(description: usage)
     }
 }
@@ -54,9 +48,9 @@ func run(_ command: String, _ words: [String], on volume: Volume) async throws {
 do {
     let words = CommandLine.arguments
     guard words.count >= 3 else { throw Mistake(description: usage) }
-    try await VolumeStore.withStore(directory: words[1]) { store in
-        try await run(words[2], Array(words[3...]), on: store.openVolume(1))
-    }
+    let shelf = try await BlobStore.open(directory: words[1])
+    try await run(words[2], Array(words[3...]), on: shelf)
+    await shelf.close()
 } catch {
     try? FileHandle.standardError.write(contentsOf: Data("\(error)\n".utf8))
     exit(1)

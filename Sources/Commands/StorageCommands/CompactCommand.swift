@@ -16,6 +16,7 @@ struct CompactCommand: Previewable {
             weed compact -dir=/disk1,/disk2 -dir.idx=/ssd/index -garbageThreshold=0.3
 
             A running server compacts by itself; `weed volume vacuum` asks it to.
+            -dir can also be a closed BlobStore of the Swift library.
             """, DryRun.option(CompactCommand.init))
 
     private(set) var selection: VolumeSelection
@@ -72,6 +73,12 @@ struct CompactCommand: Previewable {
     }
 
     func preview(_ preview: Preview) throws {
+        if let store = selection.blobStore {
+            return preview.add(Terminal.line(selection.directories[0])) {
+                try BlobStoreTools(store, format: output).forecast(
+                    above: isForced ? nil : threshold)
+            }
+        }
         let volumes = try selectedVolumes()
         for volume in volumes {
             preview.add(volume: volume.name.id) {
@@ -88,6 +95,11 @@ struct CompactCommand: Previewable {
     }
 
     func run() throws {
+        if let store = selection.blobStore {
+            return try BlobStoreTools(store, format: output)
+                .compact(
+                    above: isForced ? nil : threshold, bytesPerSecond: megabytesPerSecond << 20)
+        }
         let volumes = try selectedVolumes()
         try selection.reportLocked(on: volumes, as: output) { volume, lock throws(NeedleError) in
             let report = try OfflineCompaction.run(

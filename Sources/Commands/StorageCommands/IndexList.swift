@@ -15,6 +15,7 @@ struct IndexList: Runnable {
             weed index list -dir=/disk1,/disk2 -state=live -o json
 
             JSON is one object per line. The size is the record's size field: data and metadata.
+            For a BlobStore of the Swift library, it lists the keys and the sizes of their values.
             """, IndexList.init)
 
     /// The values of `-state`.
@@ -34,7 +35,12 @@ struct IndexList: Runnable {
         selection.numbers.readArguments(flags)
     }
 
-    func check() throws { try target.selection.check() }
+    func check() throws {
+        guard selection.blobStore != nil else { return try target.selection.check() }
+        guard filter == .all || filter == .live else {
+            throw UsageError("-state=\(filter) is for volumes; a BlobStore lists its live keys")
+        }
+    }
 
     /// The range of keys, and the selection with any volume that a file id in `-from` or `-to`
     /// names.
@@ -51,6 +57,9 @@ struct IndexList: Runnable {
     }
 
     func run() throws {
+        if let store = selection.blobStore {
+            return try BlobStoreTools(store, format: format).list(from: from, through: to)
+        }
         let (selection, keys) = try target
         let volumes = try selection.volumes()
         if volumes.isEmpty { selection.noteNoVolumes() }

@@ -100,6 +100,11 @@ struct VolumeSelection {
         return list.isEmpty ? [dir] : list
     }
 
+    /// The library's store that `-dir` names, if it names one and no volume.
+    var blobStore: OfflineBlobs? {
+        directories.count == 1 && ids.isEmpty ? OfflineBlobs(in: directories[0]) : nil
+    }
+
     /// Validates the flags; with `needsTarget`, either `-volumeId` or `-dir` is required.
     func check(needsTarget: Bool = true) throws {
         guard VolumeName.isValid(collection: collection) else {
@@ -140,6 +145,11 @@ struct VolumeSelection {
     ) throws(CommandFailure) -> [VolumeOnDisk] {
         var found: [VolumeOnDisk] = []
         for directory in directories {
+            guard OfflineBlobs(in: directory) == nil else {
+                throw CommandFailure(
+                    "\(directory) is a BlobStore of the Swift library, and has no volumes: only `weed "
+                        + "index list` and `weed compact` take it, as their only -dir")
+            }
             do throws(NeedleError) {
                 found += try VolumeContents.volumes(in: directory).map {
                     VolumeOnDisk(directory: directory, indexDirectory: indexDirectory, name: $0)

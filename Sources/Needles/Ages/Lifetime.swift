@@ -13,6 +13,12 @@ struct Lifetime: Equatable {
     /// The table of a thin replica stores only the expiry time, so its files have an estimate.
     let isExact: Bool
 
+    init(lastSecond: UInt64, seconds: UInt64) {
+        self.lastSecond = lastSecond
+        self.seconds = seconds
+        isExact = true
+    }
+
     /// Returns `nil` for a file that does not expire; `appendedAt` is in Unix nanoseconds.
     init?(ttl: TimeToLive, lastModified: UInt64?, flags: Record.Flags, appendedAt: UInt64) {
         guard

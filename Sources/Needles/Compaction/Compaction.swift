@@ -28,12 +28,15 @@ final class CompactionProgress: @unchecked Sendable {
     }
 
     /// Ends the history of a names volume, or checks that replaying it has changed no name.
+    ///
+    /// The copy of a ``BlobStore`` ends with a seal instead, since it is synced before it is used.
     func finishHistory(of volume: Volume) throws(NeedleError) {
-        guard volume.kind.keepsHistory else { return }
-        guard copier.keepsMarks else {
-            let latest = max(volume.lastAppend, copier.builder.counts.lastAppend)
-            return try copier.append(.complete, at: HistoryMark.time(after: latest))
+        let time = HistoryMark.time(after: max(volume.lastAppend, copier.builder.counts.lastAppend))
+        if volume.paths.holdsBlobs {
+            return try copier.append(markWith: CommitMark.seal.cookie(at: copier.end), at: time)
         }
+        guard volume.kind.keepsHistory else { return }
+        guard copier.keepsMarks else { return try copier.append(.complete, at: time) }
         try copier.catchUpSummaries()
         guard let before = volume.state.withLock({ $0.tally?.complete }),
             before == copier.builder.digest
@@ -306,9 +309,13 @@ struct CompactionCopier {
 
     /// Appends a mark that is dated `time` in Unix nanoseconds.
     mutating func append(_ mark: HistoryMark, at time: UInt64) throws(NeedleError) {
+        try append(markWith: mark.rawValue, at: time)
+    }
+
+    mutating func append(markWith cookie: UInt32, at time: UInt64) throws(NeedleError) {
         try flush()
         let record = try target.appendDelete(
-            of: HistoryMark.key, cookie: mark.rawValue, at: end, time: time)
+            of: HistoryMark.key, cookie: cookie, at: end, time: time)
         try builder.apply(record)
         end = record.end
         flushedEnd = end

@@ -11,16 +11,30 @@ struct VolumePaths: Sendable, Equatable {
     let indexDirectory: String
     let name: VolumeName
 
+    /// The name of a ``BlobStore``'s volume, which no other can have.
+    static let blobName = VolumeName(collection: "/", id: 0)
+    /// The start of that volume's file names, in which no server finds a volume id.
+    static let blobStem = "blobstore"
+
+    static func name(ofStem stem: String) -> VolumeName? {
+        stem == blobStem ? blobName : VolumeName(baseName: stem)
+    }
+
+    var holdsBlobs: Bool { name.id == 0 && name == Self.blobName }
+    /// The start of the names of the volume's files.
+    var stem: String { holdsBlobs ? Self.blobStem : "\(name)" }
     var kind: CollectionKind { CollectionKind(name.collection) }
-    private var base: String { "\(directory)/\(name)" }
+    private var base: String { "\(directory)/\(stem)" }
     var data: String { base + ".dat" }
     var info: String { base + ".vif" }
-    private var indexBase: String { "\(indexDirectory)/\(name)" }
+    private var indexBase: String { "\(indexDirectory)/\(stem)" }
     /// The SeaweedFS index.
     var legacyIndex: String { indexBase + ".idx" }
     /// The LMDB files of a names volume's index by name, and of its construction.
     var orderedIndex: String { indexBase + ".by-name" }
     var orderedScratch: String { indexBase + ".by-name-scratch" }
+    /// How far a ``BlobStore``'s index by name reaches; see ``KeyIndexFile``.
+    var orderedPosition: String { indexBase + ".by-name-position" }
     /// The new data file during a compaction.
     var compaction: String { base + ".cpd" }
     /// The suffix of files that are being copied from another server.
@@ -64,7 +78,11 @@ struct VolumePaths: Sendable, Equatable {
 
     /// Returns the path for saving the torn (partly written) end of the data file before the file
     /// is truncated at `offset`.
-    func torn(at offset: UInt64) -> String { "\(base).torn-\(offset)-\(WallClock.seconds)" }
+    ///
+    /// A ``BlobStore`` has nobody to remove such files, so it keeps only the last.
+    func torn(at offset: UInt64) -> String {
+        holdsBlobs ? base + ".torn" : "\(base).torn-\(offset)-\(WallClock.seconds)"
+    }
 
     /// Returns the path for saving records that reconciliation replaces; see ``DisplacedRecords``.
     func displaced(at time: UInt64) -> String { "\(base).displaced-\(time)" }
@@ -74,13 +92,13 @@ struct VolumePaths: Sendable, Equatable {
     /// The numbers only increase, so a name is not reused while a reader may have the old file
     /// open.
     func index(_ generation: UInt64) -> String {
-        "\(indexDirectory)/\(name).\(generation).lmdb"
+        "\(indexDirectory)/\(stem).\(generation).lmdb"
     }
 
     /// Returns the generations of the existing index files, newest first.
     func indexGenerations() -> [UInt64] {
-        let files = try? PosixDisk().list(indexDirectory, prefix: "\(name).")
-        return VolumePaths.indexGenerations(files ?? [])["\(name)"] ?? []
+        let files = try? PosixDisk().list(indexDirectory, prefix: "\(stem).")
+        return VolumePaths.indexGenerations(files ?? [])[stem] ?? []
     }
 
     /// Returns the index generations found in `files`, grouped by volume name, newest first.

@@ -12,6 +12,18 @@ extension Volume {
         contentsOf pieces: Pieces, at key: NeedleKey, cookie: UInt32 = 0,
         metadata: Metadata = Metadata(), if condition: Condition = .always
     ) async throws -> WriteReceipt where Pieces.Element: Collection<UInt8> {
+        let (body, inMemory) = try await collect(pieces) {
+            try metadata.checkValue(length: $0, key: key, cookie: cookie)
+        }
+        return try await store(
+            Int(body.length), inMemory: inMemory, key, cookie, metadata, condition
+        ) { body }
+    }
+
+    /// Gathers pieces in memory or in a spool; `check` gets their length so far, and may throw.
+    func collect<Pieces: AsyncSequence>(_ pieces: Pieces, check: (Int) throws -> Void) async throws
+        -> (body: NeedleContent.Body, inMemory: Int) where Pieces.Element: Collection<UInt8>
+    {
         var spool: Spool?
         var buffer = ByteBuffer()
         var length = 0
@@ -19,7 +31,7 @@ extension Volume {
             if Task.isCancelled { break }
             guard !piece.isEmpty else { continue }
             length += piece.count
-            try metadata.checkValue(length: length, key: key, cookie: cookie)
+            try check(length)
             buffer.writeBytes(piece)
             guard buffer.readableBytes >= environment.pieceBytes else { continue }
             spool = try await append(buffer, to: spool)
@@ -29,9 +41,7 @@ extension Volume {
         if Task.isCancelled { throw NeedleError.cancelled }
         var body = NeedleContent.Body.bytes(buffer)
         if spool != nil { body = .spool(try await append(buffer, to: spool)) }
-        return try await store(
-            length, inMemory: buffer.readableBytes, key, cookie, metadata, condition
-        ) { body }
+        return (body, buffer.readableBytes)
     }
 
     private func append(_ bytes: ByteBuffer, to spool: Spool?) async throws(NeedleError) -> Spool {

@@ -268,6 +268,17 @@ struct HeaderReader {
         return index.flatMap { RecordHeader(scannerBuffer.buffer, at: $0) }
     }
 
+    /// Returns whether the record at `offset` is a delete that matches its metadata CRC.
+    mutating func hasIntactDelete(at offset: UInt64) throws(NeedleError) -> Bool {
+        let covered = RecordHeader.length + Record.footerLength(data.version)
+        guard let index = try scannerBuffer.load(data.file, offset, covered + 4, end: length) else {
+            return false
+        }
+        let crc = scannerBuffer.checksum(at: index, count: covered)
+        return scannerBuffer.number(at: index + covered, count: 4)
+            == Record.metaCRC(crc: crc, isDelete: true, room: 4)
+    }
+
     /// Returns the append time of the record at `offset`, or `nil` if the file ends too early.
     ///
     /// Returns 0 for data files older than format version 3, which store no append times.

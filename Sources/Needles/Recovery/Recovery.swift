@@ -125,15 +125,26 @@ struct Recovery {
         return (range, range.upperBound)
     }
 
+    /// Ends the scan of a ``BlobStore`` after its last whole commit, before which nothing is torn.
+    private func limitToCommits(
+        of data: DataFile, indexedTo watermark: UInt64, _ synced: inout Range<UInt64>,
+        _ length: inout UInt64
+    ) throws(NeedleError) {
+        guard paths.holdsBlobs else { return }
+        length = try CommitMark.end(
+            ofCommitsIn: data, syncedTo: max(watermark, synced.upperBound), length: length)
+        synced = 0..<length
+    }
+
     private func syncedEnd(of data: DataFile) -> UInt64 {
         syncedRanges?.range(of: data, at: paths)?.upperBound ?? 0
     }
 
     private func listIndexes() throws(NeedleError) -> [UInt64] {
         let files = try diskCall { () throws(DiskError) in
-            try PosixDisk().list(paths.indexDirectory, prefix: "\(paths.name).")
+            try PosixDisk().list(paths.indexDirectory, prefix: "\(paths.stem).")
         }
-        return VolumePaths.indexGenerations(files)["\(paths.name)"] ?? []
+        return VolumePaths.indexGenerations(files)[paths.stem] ?? []
     }
 
     private func diskCall<R>(_ body: () throws(DiskError) -> R) throws(NeedleError) -> R {
@@ -231,10 +242,13 @@ struct Recovery {
     private mutating func scanUnindexed(
         _ generation: Volume.Generation, _ checkpoint: Checkpoint, _ fileLength: UInt64
     ) throws(NeedleError) -> Volume.State {
-        let (synced, length) = syncedRange(of: generation.data, fileLength)
+        var (synced, length) = syncedRange(of: generation.data, fileLength)
         if isWritable, checkpoint.watermark < length {
-            UnwrittenPages.rewrite(in: generation.data, from: checkpoint.watermark)
+            let isSynced = synced.contains(checkpoint.watermark)
+            UnwrittenPages.rewrite(
+                in: generation.data, from: isSynced ? synced.upperBound : checkpoint.watermark)
         }
+        try limitToCommits(of: generation.data, indexedTo: checkpoint.watermark, &synced, &length)
         var builder = IndexBuilder(
             index: generation.index, data: generation.data, kind: paths.kind, from: checkpoint)
         builder.digest = try? generation.index.volumeDigest()
@@ -279,7 +293,7 @@ struct Recovery {
         // If the data file has not grown since a complete checkpoint, any `.idx` is weed's own
         // export, and does not count as another program's (foreign) file.
         let isSame = checkpoint.isComplete && walk.end == checkpoint.watermark
-        prepare(&state, walk, length, isForeign: !isSame)
+        prepare(&state, walk, max(length, fileLength), isForeign: !isSame)
         if walk.syncedGapEnd != nil {
             state.freezeForDamage(walk.damageSummary)
         } else if checkpoint.isDamaged {
@@ -358,7 +372,7 @@ struct Recovery {
         var isWholeFile = false
         // An outdated index tells more of what is missing below its watermark.
         let isCovered = (outdated?.checkpoint.watermark ?? 0) >= syncedEnd(of: data)
-        let (synced, length) = isCovered ? (0..<0, fileLength) : syncedRange(of: data, fileLength)
+        var (synced, length) = isCovered ? (0..<0, fileLength) : syncedRange(of: data, fileLength)
         if let legacy, let end = try adopt(legacy, data, fileLength, into: &builder) {
             report.notes.append("index built from \(legacy.rows) rows of .idx")
             let unsynced = RecordCursor.Unsynced(
@@ -375,6 +389,8 @@ struct Recovery {
             }
             builder = IndexBuilder(index: index, data: data, kind: paths.kind, from: nil)
             if isWritable { UnwrittenPages.rewrite(in: data, from: 0) }
+            try limitToCommits(
+                of: data, indexedTo: outdated?.checkpoint.watermark ?? 0, &synced, &length)
             walk = try walkWholeFile(to: length, synced: synced, into: &builder)
             if walk.end == data.baseSize {
                 // A rebase always writes an appendix. Without it, deleted files would come back.
@@ -423,7 +439,7 @@ struct Recovery {
         if let outdated { paths.removeIndex(outdated.number) }
         // Without an index, a damaged last record cannot be distinguished from a torn write.
         if isWholeFile { state.damagedLast = try damagedLast(data, walk, length) }
-        prepare(&state, walk, length, isForeign: true)
+        prepare(&state, walk, max(length, fileLength), isForeign: true)
         if isDamaged { state.freezeForDamage(walk.damageSummary) }
         return state
     }

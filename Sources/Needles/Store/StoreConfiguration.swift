@@ -28,6 +28,8 @@ public struct StoreConfiguration: Sendable {
         package var keepsRoomToVacuum = false
         /// Why the directory must be neither created nor used, as when its disk is not mounted.
         package var absence: String?
+        /// Whether the directory is a ``BlobStore``, which shares it with no numbered volume.
+        var holdsBlobs = false
 
         /// Creates the settings of a directory.
         public init(

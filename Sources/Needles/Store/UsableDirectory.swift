@@ -16,6 +16,7 @@ struct UsableDirectory {
         if let absence = directory.absence { throw .invalid(absence) }
         let paths = [directory.path, directory.indexPath].compactMap(\.self)
         for path in paths { try VolumeStore.makeDirectories(path) }
+        try Self.checkKind(of: directory, on: disk)
         let isReadOnly = disk.isReadOnly(at: directory.path)
         lock =
             try isReadOnly
@@ -30,6 +31,22 @@ struct UsableDirectory {
         guard !isReadOnly || files.contains(where: UsableDirectory.holdsData) else {
             throw .invalid("\(directory.path) is on a read-only file system and holds no volumes")
         }
+    }
+
+    /// Throws if volumes and a ``BlobStore`` would share a directory.
+    private static func checkKind(of directory: StoreConfiguration.Directory, on disk: any Disk)
+        throws(NeedleError)
+    {
+        let isStore = BlobStore.exists(in: directory.path)
+        guard isStore != directory.holdsBlobs else { return }
+        if isStore {
+            throw .invalid(
+                "\(directory.path) is a BlobStore of the Swift library, and has no volumes: choose "
+                    + "another directory")
+        }
+        guard (try? disk.list(directory.path))?.contains(where: holdsData) == true else { return }
+        throw .invalid(
+            "\(directory.path) has other data files, such as volumes: choose another directory")
     }
 
     /// Throws if the page cache hides a dead disk, whose indexes could end the process at each start.

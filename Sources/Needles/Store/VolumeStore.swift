@@ -346,7 +346,8 @@ public final class VolumeStore: Sendable {
             for volume in volumes(inDirectory: number) { volume.finish() }
         }
         let writable = finished.filter { !space.readOnly.contains($0) }.flatMap(
-            volumes(inDirectory:))
+            volumes(inDirectory:)
+        ).filter { !$0.paths.holdsBlobs }
         let missing = finish(across: finished) {
             self.writeLegacyIndexes(of: writable, findsLosses: findsLosses)
         }

@@ -37,7 +37,7 @@ struct CommitBatch: ~Copyable {
 
     let volume: Volume
     private let generation: Volume.Generation
-    private let readOnly: WriteRestrictions.Restriction?
+    let readOnly: WriteRestrictions.Restriction?
     /// The offset in the data file at which the batch begins.
     private let start: UInt64
     /// Encoded records that are yet to be written at `bufferStart`.
@@ -109,6 +109,11 @@ struct CommitBatch: ~Copyable {
     var data: DataFile { generation.data }
     /// The offset in the data file at which the next record begins.
     var position: UInt64 { bufferStart + UInt64(buffer.readableBytes + bodyBytes) }
+
+    /// The lifetime of the last record, if that is a file with a TTL.
+    var lastLifetime: Lifetime? {
+        lifetimes.last.flatMap { $0.offset == lastRecord ? $0.lifetime : nil }
+    }
 
     /// Returns the next append time: `clock`, raised if necessary so that append times strictly
     /// increase (`docs/internals/format.md`, append time).
@@ -222,8 +227,7 @@ struct CommitBatch: ~Copyable {
         assert(kept != nil || time > counts.lastAppend, "append times increase")
         assert(position == offset + data.length(size: size), "a record is as long as its size says")
         count(write.key, old, offset, data.length(size: size), isDelete: false, time)
-        let lifetime = lifetimes.last.flatMap { $0.offset == offset ? $0.lifetime : nil }
-        counts.ages.add(write.key, lifetime, bytes: data.length(size: size), appendedAt: time)
+        counts.ages.add(write.key, lastLifetime, bytes: data.length(size: size), appendedAt: time)
         if let old, !old.isDeleted, volume.kind.keepsHistory {
             deletedBytes += data.length(size: old.size)
         }
@@ -390,21 +394,23 @@ struct CommitBatch: ~Copyable {
         let last = historyMark ?? volume.state.withLock { $0.historyMark }
         guard last != mark else { return }
         // The mark is dated like the record before it, where a gap in the history begins or ends.
-        if mark == .copied || position > data.superBlock.firstRecord { try append(mark, at: 0) }
+        if mark == .copied || position > data.superBlock.firstRecord {
+            try append(markWith: mark.rawValue, at: 0)
+        }
         // A compacted file without a mark is known to be complete only since it was opened.
         if last == nil, data.superBlock.revision > 0 {
-            try append(.complete, at: min(volume.openedAt, now))
+            try append(markWith: HistoryMark.complete.rawValue, at: min(volume.openedAt, now))
         }
         historyMark = mark
     }
 
-    private mutating func append(_ mark: HistoryMark, at earliest: UInt64) throws(NeedleError) {
+    mutating func append(markWith cookie: UInt32, at earliest: UInt64) throws(NeedleError) {
         let time = max(earliest, HistoryMark.time(after: counts.lastAppend))
         let offset = position
         let length = data.length(size: 0)
         try checkRoom(offset, length)
         Record.encodeDelete(
-            key: HistoryMark.key, cookie: mark.rawValue, version: data.version, now: time,
+            key: HistoryMark.key, cookie: cookie, version: data.version, now: time,
             into: &buffer)
         count(HistoryMark.key, nil, offset, length, isDelete: true, time)
     }
@@ -564,6 +570,13 @@ struct CommitBatch: ~Copyable {
         }
         volume.noteFailure(cause, ofAppendAt: start)
         return reason
+    }
+
+    /// Fails the whole batch, because a change that others depend on could not be staged.
+    mutating func abandon(_ reason: NeedleError) {
+        guard failure == nil else { return }
+        fail(DiskError(call: "append", path: data.file.path, code: DiskError.deviceFull))
+        failure = reason
     }
 
     /// Writes, syncs, publishes and acknowledges the batch, in that order.

@@ -221,22 +221,32 @@ struct Committer: ~Copyable, Sendable {
         for operation in operations {
             if let length = operation.dataLength { bytes += length } else { hasDeletes = true }
         }
-        if hasDeletes { volume.environment.space.makeRoom(for: 0) }
         do throws(NeedleError) {
-            try volume.prepareForChange()
+            try commit(about: bytes, hasDeletes: hasDeletes, for: volume) { batch in
+                if let group { return group.stage(operations, in: &batch) }
+                for operation in operations { batch.stage(operation) }
+            }
         } catch {
             for operation in operations { operation.fail(error) }
-            return
         }
+    }
+
+    /// Commits the batch that `stage` fills, and returns its failure; runs on the commit thread.
+    ///
+    /// Throws without calling `stage` if the volume cannot be prepared.
+    @discardableResult @inline(__always)
+    func commit(
+        about bytes: UInt64, hasDeletes: Bool, for volume: Volume,
+        _ stage: (inout CommitBatch) -> Void
+    ) throws(NeedleError) -> NeedleError? {
+        if hasDeletes { volume.environment.space.makeRoom(for: 0) }
+        try volume.prepareForChange()
         var batch = CommitBatch(volume: volume)
-        if let group {
-            group.stage(operations, in: &batch)
-        } else {
-            for operation in operations { batch.stage(operation) }
-        }
+        stage(&batch)
         batch.finish()
         volume.environment.space.spend(bytes)
         volume.checkpointIfDue()
+        return batch.failure
     }
 
     private func refuse(_ operation: Operation, _ error: NeedleError, for volume: Volume) {

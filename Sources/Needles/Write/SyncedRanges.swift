@@ -53,7 +53,7 @@ final class SyncedRanges: Sendable {
         // The slots of volumes that are gone are used again.
         let files = stored == nil ? nil : try? disk.list(directory).filter { $0.hasSuffix(".dat") }
         let present = files.map {
-            Set($0.compactMap { VolumeName(baseName: String($0.dropLast(4)))?.id })
+            Set($0.compactMap { VolumePaths.name(ofStem: String($0.dropLast(4)))?.id })
         }
         while let slot = bytes.readSlice(length: Self.slotBytes) {
             if let (id, slot) = Self.decode(slot, number: state.slotCount),

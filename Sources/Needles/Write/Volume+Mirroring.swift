@@ -51,15 +51,26 @@ extension Volume {
     package func changes(inFile file: UInt64, after offset: UInt64, limit: Int) throws(NeedleError)
         -> (states: [KeyState], end: UInt64)?
     {
+        guard let (entries, end) = try changedEntries(inFile: file, after: offset, limit: limit)
+        else { return nil }
+        let states = entries.compactMap { KeyState($0.key, $0.entry) }
+        return states.count == entries.count ? (states, end) : nil
+    }
+
+    /// Like ``changes(inFile:after:limit:)``, but also for a volume without fingerprints.
+    func changedEntries(inFile file: UInt64, after offset: UInt64, limit: Int) throws(NeedleError)
+        -> (entries: [KeyedEntry], end: UInt64)?
+    {
         let (generation, end) = state.withLock { ($0.generation, $0.end) }
         let data = generation.data
         guard generation.number == file, offset >= data.firstLocalRecord else { return nil }
         var reader = HeaderReader(data: data, length: end)
         var position = offset
-        var states: [NeedleKey: KeyState] = [:]
+        var entries: [NeedleKey: IndexEntry] = [:]
         for _ in 0..<limit where position < end {
             guard let header = try? reader.header(at: position) else { return nil }
-            if kind.keepsHistory, header.id == HistoryMark.key, header.size == 0 {
+            if kind.keepsHistory || paths.holdsBlobs, header.id == HistoryMark.key, header.size == 0
+            {
                 position += data.length(size: 0)
                 continue
             }
@@ -67,14 +78,19 @@ extension Volume {
             // contradicts the header. A deleted entry keeps the offset of the file that was
             // deleted.
             guard header.isPlausible,
-                let entry = try summarizedEntry(header.id),
-                entry.isDeleted || entry.offset >= position,
-                let state = KeyState(header.id, entry)
+                let entry = try paths.holdsBlobs
+                    ? locate(header.id)?.1 : summarizedEntry(header.id),
+                entry.isDeleted || entry.offset >= position
             else { return nil }
-            states[header.id] = state
+            // The keys of blobs are consecutive, so a damaged one may be that of another record.
+            if paths.holdsBlobs, entry.offset != position, try !reader.hasIntactDelete(at: position)
+            {
+                return nil
+            }
+            entries[header.id] = entry
             position += data.length(size: header.size)
         }
-        return position <= end ? (states.values.sorted { $0.key < $1.key }, position) : nil
+        return position <= end ? (entries.ascending, position) : nil
     }
 
     /// Returns those of `keys` that have a record or a tombstone from `offset` of the data file on.

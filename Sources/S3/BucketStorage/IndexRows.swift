@@ -4,7 +4,7 @@ import Model
 import Needles
 
 /// The rows of an ordered index, each of which has a record's key, fingerprint and summary.
-extension NameTable.Row {
+extension OrderedIndex.Row {
     /// A byte that sorts after every name, because UTF-8 never has it.
     fileprivate static let last = UInt8.max
 
@@ -30,13 +30,9 @@ extension NameTable.Row {
     fileprivate static func suffix(_ upload: UploadID?) -> [UInt8] {
         [0] + (upload.map { Array($0.description.utf8) } ?? [last])
     }
-
-    // The value begins with these two numbers, and the summary follows them.
-    var key: NeedleKey { value[..<8].reduce(0) { $0 << 8 | UInt64($1) } }
-    var fingerprint: UInt64 { value[8..<16].reduce(0) { $0 << 8 | UInt64($1) } }
 }
 
-extension NameTable {
+extension OrderedIndex {
     /// Returns one page of a listing, whose cost does not depend on the names that it skips.
     func list(_ query: ListQuery) throws -> HostReply {
         let space: [UInt8] = [query.listsUploads ? 1 : 0]

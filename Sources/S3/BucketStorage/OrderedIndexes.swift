@@ -13,19 +13,19 @@ import Replication
 /// no crash or restore can leave it wrong. While the volume's disk is full, the index
 /// is in a temporary directory, because clients list a bucket in order to empty it.
 ///
-/// Only the indexes that ``IndexUse`` chooses stay open. The position of a closed one remains in
-/// memory, and is valid as long as nothing else changes the file.
+/// A listing follows the volume in memory, and only the maintenance writes those rows to the disk.
+///
+/// Only the indexes that ``IndexUse`` chooses stay open. The position of a closed one's file remains
+/// in memory, and is valid as long as nothing else changes the file.
 package final class OrderedIndexes: Sendable {
     package typealias Spawn = @Sendable (@escaping @Sendable () async -> Void) -> Void
 
     /// The state of one volume's index; only the caller that has set `isUpdating` works on its table.
     private struct Entry {
         let volume: Volume
-        var table: NameTable?
-        /// The end of the changes that the table is known to have.
-        var position: DataPosition?
-        /// The table's file as the last update has left it, if that has succeeded.
-        var stamp: FileStamp?
+        var table: OrderedIndex?
+        /// What the file had when the table was closed.
+        var closed: OrderedIndex.Stored?
         var isUpdating = false
         /// Why the last update has failed, and the time before which no long one is tried again.
         var failure: (error: BucketError, until: Duration)?
@@ -38,15 +38,20 @@ package final class OrderedIndexes: Sendable {
         }
 
         /// The bytes of the data file that the table has yet to follow.
-        var backlog: UInt64 {
+        var backlog: UInt64 { bytes(after: table == nil ? closed?.position : table?.position) }
+
+        /// The bytes of the data file whose rows are not on the disk.
+        var unstored: UInt64 { bytes(after: (table == nil ? closed : table?.stored)?.position) }
+
+        private func bytes(after position: OrderedIndex.Position?) -> UInt64 {
             let head = volume.position
             guard let position, position.file == head.file else { return head.offset }
             return head.offset - min(head.offset, position.offset)
         }
 
         /// Returns the table if it is open, and has the changes before `head`.
-        func table(covering head: DataPosition) -> NameTable? {
-            position?.covers(head) == true ? table : nil
+        func table(covering head: OrderedIndex.Position) -> OrderedIndex? {
+            table?.position?.covers(head) == true ? table : nil
         }
     }
 
@@ -120,8 +125,20 @@ package final class OrderedIndexes: Sendable {
         }
         for volume in volumes {
             let entry = entry(of: volume)
-            guard entry.backlog >= Self.idleBacklog, entry.failure == nil else { continue }
-            try? await update(volume) {}
+            guard entry.unstored >= Self.idleBacklog, entry.failure == nil else { continue }
+            try? await update(volume) { self.storeRows(of: volume) }
+        }
+    }
+
+    /// Writes an index's recent rows to the disk, beside listings and their updates; blocks.
+    ///
+    /// After a failure, the rows stay in memory, and the index is compared when it is next opened.
+    private func storeRows(of volume: Volume) {
+        do {
+            _ = try withTable(of: volume, where: \.table) { try $0.store() }
+        } catch {
+            let failure = (BucketError(error), environment.now + Self.retryDelay)
+            state.withLock { $0.entries[volume.id]?.failure = failure }
         }
     }
 
@@ -143,19 +160,28 @@ package final class OrderedIndexes: Sendable {
     }
 
     /// Reads a page, or returns `nil` if the index is closed or lacks a change before `head`; blocks.
-    private func read(_ query: ListQuery, in volume: Volume, covering head: DataPosition) throws
+    private func read(_ query: ListQuery, in volume: Volume, covering head: OrderedIndex.Position)
+        throws
         -> HostReply?
     {
-        let table = state.withLock { state -> NameTable? in
+        try withTable(of: volume, where: { $0.table(covering: head) }) { try $0.list(query) }
+    }
+
+    /// Runs `body` on the table that `choose` returns, and keeps that open meanwhile.
+    private func withTable<R>(
+        of volume: Volume, where choose: (Entry) -> OrderedIndex?,
+        _ body: (OrderedIndex) throws -> R
+    ) throws -> R? {
+        let table = state.withLock { state -> OrderedIndex? in
             guard let entry = state.entries[volume.id], entry.volume === volume,
-                let table = entry.table(covering: head)
+                let table = choose(entry)
             else { return nil }
             state.use.beginReading(volume.id)
             return table
         }
         guard let table else { return nil }
         defer { noteUse(of: volume.id) { $0.use.endReading(volume.id) } }
-        return try discardingDamage(of: volume) { try table.list(query) }
+        return try discardingDamage(of: volume) { try body(table) }
     }
 
     // MARK: Updates
@@ -216,33 +242,27 @@ package final class OrderedIndexes: Sendable {
             state.withLock { $0.entries[volume.id] = Entry(volume: volume, refuge: entry.refuge) }
             return
         }
-        state.withLock {
-            if entry.table == nil { $0.entries[volume.id]?.table = table }
-            $0.entries[volume.id]?.stamp = nil
-        }
-        let position = try IndexUpdate(
-            volume: volume, table: table, scratchPath: entry.paths.scratch
+        if entry.table == nil { state.withLock { $0.entries[volume.id]?.table = table } }
+        try IndexUpdate(
+            table, from: NameRows(of: volume), scratchPath: entry.paths.scratch
         ) { [self] in
             guard state.withLock({ $0.isClosed }) || environment.volume(volume.id) !== volume else {
                 return
             }
             throw NeedleError.closed(volume.id)
-        }.run(from: entry.position)
-        let stamp = table.stamp
+        }.run()
         noteUse(of: volume.id) { state in
             // A listing may have found the table damaged meanwhile.
             let kept = state.entries[volume.id]?.table
-            state.entries[volume.id] = Entry(
-                volume: volume, table: kept, position: kept == nil ? nil : position, stamp: stamp,
-                refuge: entry.refuge)
+            state.entries[volume.id] = Entry(volume: volume, table: kept, refuge: entry.refuge)
         }
     }
 
     /// Opens a table, or returns `nil` if the entry's position is no longer that of the file; blocks.
-    private func open(_ entry: Entry) throws -> NameTable? {
+    private func open(_ entry: Entry) throws -> OrderedIndex? {
         for id in state.withLock({ $0.use.takeSurplus() }) { closeIfUnused(id) }
-        guard entry.position != nil else { return try NameTable(path: entry.paths.index) }
-        return try NameTable.reopen(path: entry.paths.index, stamp: entry.stamp)
+        guard let closed = entry.closed else { return try OrderedIndex(path: entry.paths.index) }
+        return try OrderedIndex(path: entry.paths.index, closed)
     }
 
     /// Closes an obsolete index, and deletes it unless the reopened volume can use it.
@@ -250,7 +270,7 @@ package final class OrderedIndexes: Sendable {
         let path = entry.volume.orderedIndexPaths.index
         entry.table?.close()
         if environment.volume(entry.volume.id)?.orderedIndexPaths.index != path {
-            NameTable.remove(at: path)
+            OrderedIndex.remove(at: path)
         }
         state.withLock { $0.entries[entry.volume.id] = nil }
     }
@@ -261,10 +281,10 @@ package final class OrderedIndexes: Sendable {
             return try body()
         } catch let error as LMDBError where error.needsNewFile {
             let table = state.withLock { state in
-                state.entries[volume.id]?.position = nil
+                state.entries[volume.id]?.closed = nil
                 return state.entries[volume.id]?.table.take()
             }
-            NameTable.remove(at: entry(of: volume).paths.index)
+            OrderedIndex.remove(at: entry(of: volume).paths.index)
             table?.close()
             throw error
         }
@@ -313,14 +333,15 @@ package final class OrderedIndexes: Sendable {
         }
     }
 
-    /// Closes an index that is due, and keeps its position; waits for no transaction and no sync.
+    /// Closes an index that is due, and drops its recent rows; waits for no transaction and no sync.
     private func closeIfUnused(_ id: VolumeID) {
-        let table = state.withLock { state -> NameTable? in
+        let table = state.withLock { state -> OrderedIndex? in
             guard state.use.mayClose(id), state.entries[id]?.isUpdating == false,
                 let table = state.entries[id]?.table.take()
             else { return nil }
             // A process can open a file only once, so no update may begin before it is closed.
             state.entries[id]?.isUpdating = true
+            state.entries[id]?.closed = table.stored
             return table
         }
         guard let table else { return }

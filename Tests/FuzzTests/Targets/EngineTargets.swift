@@ -32,6 +32,11 @@ enum EngineTargets {
         precondition((needle.name?.readableBytes ?? 0) <= 255, "a name of more than 255 bytes")
         _ = needle.isExpired(at: .max)
         _ = needle.isExpired(at: 0)
+        let key = BlobRecord.key(in: needle.pairs, cookie: needle.cookie)
+        precondition(
+            (key?.count ?? 0) <= needle.pairs?.readableBytes ?? 0, "a key beyond its record")
+        precondition(
+            BlobRecord.value(in: needle).length <= needle.length, "a value beyond its data")
     }
 
     /// A record from another server: the same however it is cut, and read as it was taken.

@@ -6,10 +6,12 @@ The package has modules of its own named like the library's, so the guide's modu
 """
 import json
 import os
+import random
 import re
 import subprocess
 import sys
 import tempfile
+import time
 import unittest
 from pathlib import Path
 
@@ -26,7 +28,8 @@ let needles: Target.Dependency = {aliased}
 let package = Package(
     name: "example",
     dependencies: [.package(url: "{url}", branch: "main")],
-    targets: [.executableTarget(name: "example", dependencies: [needles, {names}]), {targets}])
+    targets: [.executableTarget(name: "example", dependencies: [needles, {names}]),
+              .executableTarget(name: "tree", dependencies: [needles]), {targets}])
 """
 
 
@@ -44,20 +47,43 @@ class Example(Case):
         content = os.urandom(3_000_000)
         (scratch / "large").write_bytes(content)
         (scratch / "small").write_text("text")
-        self.assertEqual(self.run_in(scratch, *shelf, "add", "large", "small"), "1\n2\n")
-        self.assertEqual(self.run_in(scratch, *shelf, "list"), "1 3000000 large\n2 4 small\n")
-        self.assertEqual(subprocess.check_output([*shelf, "get", "1"], cwd=scratch), content)
-        self.run_in(scratch, *shelf, "remove", "1")
-        self.assertLess((scratch / "store/1.dat").stat().st_size, 1000)
-        self.assertEqual(self.run_in(scratch, *shelf, "get", "2"), "text")
-        missing = subprocess.run([*shelf, "get", "1"], cwd=scratch, capture_output=True, text=True, check=False)
-        self.assertEqual((missing.returncode, missing.stderr), (1, "no file has the key 1\n"))
+        (scratch / "empty").touch()
+        self.run_in(scratch, *shelf, "add", "small", "large", "empty")
+        self.assertEqual(self.run_in(scratch, *shelf, "list"), "0 empty\n3000000 large\n4 small\n")
+        self.assertEqual(self.run_in(scratch, *shelf, "list", "s"), "4 small\n")
+        self.run_in(scratch, *shelf, "copy", "copy")
+        partial = subprocess.run([*shelf, "remove", "small", "other"], cwd=scratch, capture_output=True, text=True, check=False)
+        self.assertEqual((partial.returncode, partial.stderr), (1, 'the key "other" does not meet its condition\n'))
+        self.run_in(scratch, *shelf, "remove", "large")
+        self.assertLess((scratch / "store/blobstore.dat").stat().st_size, 1000)
+        self.assertEqual(self.run_in(scratch, *shelf, "get", "small"), "text")
+        self.assertEqual(subprocess.check_output([shelf[0], "copy", "get", "large"], cwd=scratch), content)
+
+    def test_the_tools_list_and_compact_a_store_and_a_server_refuses_it(self):
+        scratch = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        weed = BUILD / "weed"
+        for name in "abc":
+            (scratch / name).write_text(name * 3)
+        self.run_in(scratch, BUILD / "shelf", "store", "add", "c", "a", "b", "a")
+
+        def files():
+            return {path.name: path.read_bytes() for path in (scratch / "store").iterdir()}
+        before = files()
+        self.assertEqual(self.run_in(scratch, weed, "index", "list", "-dir=store", "-to=b").split(), ["SIZE", "KEY", "3", '"a"', "3", '"b"'])
+        self.assertIn("would keep 3 values", self.run_in(scratch, weed, "compact", "-dryRun", "-dir=store"))
+        for words in (["volume", "-ip=127.0.0.1", "-mserver=127.0.0.1:1", "-port=0"], ["fix"], ["index", "stats"]):
+            done = subprocess.run([weed, *words, "-dir=store"], cwd=scratch, capture_output=True, text=True, timeout=60, check=False)
+            self.assertTrue(done.returncode != 0 and "is a BlobStore" in done.stderr, done.stderr)
+        self.assertEqual(files(), before)
+        report = json.loads(self.run_in(scratch, weed, "compact", "-dir=store", "-o=json"))
+        self.assertLess(report["bytesAfter"], report["bytesBefore"])
+        self.assertEqual(json.loads(self.run_in(scratch, weed, "index", "list", "-dir=store", "-from=c", "-o=json")), {"key": "c", "size": 3})
 
     def test_memory_does_not_grow_with_the_value(self):
         scratch = Path(self.enterContext(tempfile.TemporaryDirectory()))
         with open(scratch / "huge", "wb") as file:
             file.truncate(200 << 20)
-        for words in (["add", "huge"], ["get", "1"]):
+        for words in (["add", "huge"], ["get", "huge"]):
             with subprocess.Popen([BUILD / "shelf", "store", *words], cwd=scratch, stdout=subprocess.DEVNULL) as child:
                 _, status, usage = os.wait4(child.pid, 0)
             self.assertEqual(status, 0)
@@ -69,7 +95,7 @@ class Catalog(Case):
         scratch = Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.run_in(ROOT, ROOT / "tools/dev/library-docs", scratch / "archive")
         pages = scratch / "archive/data/documentation"
-        for name in ("needles", "needles/volume", "needles/volumestore"):
+        for name in ("needles", "needles/blobstore", "needles/volume", "needles/volumestore"):
             titles = {section["title"] for section in json.loads((pages / f"{name}.json").read_text())["topicSections"]}
             # DocC makes up these sections for the public declarations that are neither in a topic nor hidden.
             automatic = {"Classes", "Structures", "Enumerations", "Type Aliases", "Initializers", "Instance Methods",
@@ -110,6 +136,7 @@ class Guide(Case):
         sources["Package.swift"] = MANIFEST.format(
             aliased=aliased, url=(scratch / "weed").as_uri(), names=", ".join(f'"{name}"' for name in names),
             targets=", ".join(f'.target(name: "{name}")' for name in names))
+        sources["Sources/tree/main.swift"] = Path(__file__).with_name("tree_store.swift").read_text()
         package = scratch / "example"
         for name, text in sources.items():
             (package / name).parent.mkdir(parents=True, exist_ok=True)
@@ -117,6 +144,24 @@ class Guide(Case):
         self.run_in(package, "swift", "build")
         printed = self.run_in(package, ".build/debug/example").splitlines()
         self.assertEqual(printed, re.findall(r"// Prints: (.*)", "".join(examples)) + names)
+        self.store_through_kills([package / ".build/debug/tree", scratch / "store", scratch / "weed/Sources"])
+
+    def store_through_kills(self, command):
+        """The program itself checks at each start that every folder is whole."""
+        pauses, acknowledged = random.Random(1), {}
+        for kill in range(41):
+            with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as child:
+                while (words := child.stdout.readline().split(maxsplit=2))[:1] == ["has"]:
+                    self.assertIn(int(words[1]) - acknowledged.get(words[2], 0), (0, 1), f"{words} after {kill} kills")
+                    acknowledged[words[2]] = int(words[1])
+                self.assertEqual(words, ["writes"])
+                time.sleep(pauses.uniform(0, 1.8))
+                child.kill()
+                for words in (line.split(maxsplit=2) for line in child.stdout):
+                    acknowledged[words[2]] = int(words[1])
+        self.assertGreater(min(acknowledged.values()), 0)
+        revision = int.from_bytes(Path(command[1], "blobstore.dat").read_bytes()[4:6], "big")
+        self.assertGreater(revision, 0, "the store has never compacted itself")
 
 
 if __name__ == "__main__":

@@ -2,7 +2,7 @@ import Glibc
 import Platform
 
 /// What shows that a file has been neither replaced nor changed.
-struct FileStamp: Equatable {
+struct FileStamp: Equatable, Sendable {
     private let device: dev_t
     private let inode: ino_t
     private let size: off_t
@@ -17,6 +17,12 @@ struct FileStamp: Equatable {
         inode = status.st_ino
         size = status.st_size
         changed = .seconds(status.st_ctim.tv_sec) + .nanoseconds(status.st_ctim.tv_nsec)
+    }
+
+    /// The part that lasts through a reboot, which may renumber the devices.
+    var numbers: [UInt64] {
+        let (seconds, fraction) = changed.components
+        return [UInt64(inode)] + [Int64(size), seconds, fraction].map(UInt64.init(bitPattern:))
     }
 
     func isSameFile(as other: FileStamp?) -> Bool {

@@ -2,7 +2,7 @@ import Platform
 import TestSupport
 import Testing
 
-@testable import BucketStorage
+@testable import Needles
 
 @Suite struct NameTableTests {
     private let directory: TemporaryDirectory
@@ -13,9 +13,9 @@ import Testing
         table = try NameTable(path: directory.file("table"))
     }
 
-    private func names(from first: [UInt8] = []) throws -> [[UInt8]] {
+    private func names(from bound: [UInt8]? = nil, isReversed: Bool = false) throws -> [[UInt8]] {
         var found: [[UInt8]] = []
-        try table.scan(from: first) {
+        try table.scan(from: bound, isReversed: isReversed) {
             found.append($0.name)
             return true
         }
@@ -39,7 +39,13 @@ import Testing
                 #expect(
                     try names(from: first) == sorted.filter { !$0.lexicographicallyPrecedes(first) }
                 )
+                #expect(
+                    try names(from: first, isReversed: true)
+                        == sorted.filter { $0.lexicographicallyPrecedes(first) }.reversed())
+                guard !first.isEmpty else { continue }
+                #expect(try table.value(of: first) == (stored.contains(first) ? [7] : nil))
             }
+            #expect(try names(isReversed: true) == sorted.reversed())
         }
         try table.apply(stored.map { NameTable.Row(name: $0) })
         #expect(try names() == [])

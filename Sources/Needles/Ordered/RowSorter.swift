@@ -1,11 +1,11 @@
-import BucketMessages
 import Bytes
 import LMDB
 
 /// Stores any number of rows that come in random order, in bounded memory.
 ///
 /// Each batch of such rows would rewrite most pages of a large table. So they are first spread over
-/// ranges of names in a scratch table, and then stored range by range.
+/// ranges of names in a scratch table, and then stored range by range. Of rows with the same name,
+/// the last one stays.
 final class RowSorter {
     private let table: NameTable
     private let scratchPath: String
@@ -24,12 +24,12 @@ final class RowSorter {
         self.scratchPath = scratchPath
         self.expectedRows = expectedRows
         self.batchBytes = batchBytes
-        NameTable.remove(at: scratchPath)
+        OrderedIndex.remove(at: scratchPath)
     }
 
     deinit {
         scratch?.close()
-        NameTable.remove(at: scratchPath)
+        OrderedIndex.remove(at: scratchPath)
     }
 
     func add(_ row: NameTable.Row) throws {
@@ -39,23 +39,32 @@ final class RowSorter {
         if bytes >= batchBytes { try spill() }
     }
 
+    private func takeSorted() -> [NameTable.Row] {
+        let all = exchange(&rows, with: [])
+        return all.indices.sorted {
+            all[$0].name.precedes(all[$1].name) || ($0 < $1 && all[$0].name == all[$1].name)
+        }.map { all[$0] }
+    }
+
     /// Moves the rows in memory to the scratch table, as one block for each range.
     private func spill() throws {
-        rows.sort { $0.name.lexicographicallyPrecedes($1.name) }
+        let rows = takeSorted()
         if scratch == nil {
             scratch = try NameTable(path: scratchPath)
             // A range should get about one batch of all rows, so it takes that share of this sample.
             let step = max(1, rows.count * rows.count / max(1, expectedRows))
             bounds = stride(from: step, to: rows.count, by: step).map { rows[$0].name }
         }
-        var rest = exchange(&rows, with: [])[...]
+        var rest = rows[...]
         let blocks = (0...bounds.count).map { range in
             var block = ByteBuffer()
             while let row = rest.first,
-                range == bounds.count || row.name.lexicographicallyPrecedes(bounds[range])
+                range == bounds.count || row.name.precedes(bounds[range])
             {
-                block.put(bytes: row.name)
-                block.put(bytes: row.value)
+                for field in [row.name, row.value] {
+                    block.writeInteger(UInt16(field.count))
+                    block.writeBytes(field)
+                }
                 rest.removeFirst()
             }
             // The range comes first in the name, so that its blocks of all batches lie together.
@@ -74,7 +83,7 @@ final class RowSorter {
 
     /// Stores all rows; `proceed` is called between batches, and may throw to stop.
     func finish(proceed: () throws -> Void) throws {
-        guard let scratch else { return try table.apply(rows) }
+        guard let scratch else { return try table.apply(takeSorted()) }
         try spill()
         for range in 0...bounds.count {
             try proceed()
@@ -82,12 +91,15 @@ final class RowSorter {
             try scratch.scan(from: prefix) { row in
                 guard row.name.starts(with: prefix) else { return false }
                 var block = ByteBuffer(bytes: row.value)
-                while block.readableBytes > 0 {
-                    rows.append(try NameTable.Row(name: block.bytes(), value: block.bytes()))
+                func field() -> [UInt8]? {
+                    block.readInteger(as: UInt16.self).flatMap { block.readBytes(length: Int($0)) }
+                }
+                while let name = field(), let value = field() {
+                    rows.append(NameTable.Row(name: name, value: value))
                 }
                 return true
             }
-            try table.apply(exchange(&rows, with: []))
+            try table.apply(takeSorted())
         }
     }
 }
