@@ -6,7 +6,8 @@ import Foundation
 @main struct Benchmark {
     private static let usage = """
         usage: library-bench DIRECTORY [--rounds=3] [--milliseconds=400] [--sizes=100,10000,100000,4000000]
-                             [--engines=Needles,SQLite,LMDB,Files]
+                             [--keys=strings|numbers] [--engines=BlobStore,Volume,SQLite,LMDB,RocksDB,Files]
+        String keys go into a BlobStore, and numbers into a Volume. The size 64 selects a million values.
         The stores are written into a temporary folder in DIRECTORY, which must be on a disk.
         """
 
@@ -15,8 +16,10 @@ import Foundation
     private var milliseconds = 400
     private var workloads = Workload.all
     private var engines: [any Engine.Type] = [
-        NeedlesEngine.self, SQLiteEngine.self, LMDBEngine.self, FilesEngine.self,
+        BlobStoreEngine.self, VolumeEngine.self, SQLiteEngine.self, LMDBEngine.self,
+        RocksDBEngine.self, FilesEngine.self,
     ]
+    private var hasStringKeys = true
     private var isKilled = false
 
     static func main() async throws {
@@ -31,7 +34,10 @@ import Foundation
             switch parts.first {
             case "--rounds": rounds = Int(values.joined()) ?? 0
             case "--milliseconds": milliseconds = Int(values.joined()) ?? 0
-            case "--sizes": workloads.removeAll { !values.contains("\($0.size)") }
+            case "--sizes":
+                workloads = (Workload.all + [.million]).filter { values.contains("\($0.size)") }
+            case "--keys" where values == ["strings"] || values == ["numbers"]:
+                hasStringKeys = values == ["strings"]
             case "--engines": engines.removeAll { !values.contains($0.name) }
             case "--killed": isKilled = true
             default:
@@ -39,6 +45,8 @@ import Foundation
                 directory = word
             }
         }
+        let unfit: any Engine.Type = hasStringKeys ? VolumeEngine.self : BlobStoreEngine.self
+        engines.removeAll { $0 == unfit }
         require(!directory.isEmpty && rounds > 0 && milliseconds > 0, Self.usage)
         require(!workloads.isEmpty && !engines.isEmpty, Self.usage)
         require(!_isDebugAssertConfiguration(), "build it with -c release")
@@ -48,7 +56,8 @@ import Foundation
         let place = isKilled ? directory : "\(directory)/library-bench-\(getpid())"
         func trial(_ kind: any Engine.Type, _ workload: Workload) -> Trial {
             Trial(
-                kind: kind, workload: workload, directory: place,
+                kind: kind, workload: workload,
+                keys: Keys(areStrings: hasStringKeys, count: workload.count), directory: place,
                 duration: .milliseconds(milliseconds))
         }
         if isKilled { return try await trial(engines[0], workloads[0]).writeAndDie() }
@@ -68,7 +77,7 @@ import Foundation
                     results[index].append(try await trial(engines[index], workload).run())
                 }
             }
-            for row in Row.allCases {
+            for row in Row.allCases where results[0][0][row] != nil {
                 let medians = results.map { $0.compactMap { $0[row] }.sorted()[rounds / 2] }
                 printRow(
                     [workload.name, row.rawValue] + medians.map(shown) + [ratio(medians, row)])
@@ -84,7 +93,7 @@ import Foundation
     }
 
     private func shown(_ figure: Double) -> String {
-        String(format: figure < 10 ? "%.2f" : "%.0f", figure)
+        String(format: figure < 0.1 ? "%.3f" : figure < 10 ? "%.2f" : "%.0f", figure)
     }
 
     private func printRow(_ cells: [String]) { print("| \(cells.joined(separator: " | ")) |") }

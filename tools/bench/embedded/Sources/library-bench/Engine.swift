@@ -2,13 +2,13 @@ import Foundation
 
 /// A store under test, whose writes are durable on return and whose reads copy the value once.
 ///
-/// The copy goes into a new array, except in a scan of Needles, which lends its own buffer.
+/// The copy goes into a new array, except in a scan of a volume, which lends its own buffer.
 protocol Engine: Sendable {
     static var name: String { get }
     /// The number of settings for reads, of which the fastest counts.
     static var tunings: Int { get }
 
-    init(directory: String, valueSize: Int, tuning: Int) async throws
+    init(directory: String, valueSize: Int, keys: Keys, tuning: Int) async throws
     /// Stores the value under each key, as one batch.
     func put(_ value: [UInt8], at keys: Range<UInt64>) async throws
     /// Lets `writers` callers put one value after another, until `nextKey` returns `nil`.
@@ -17,6 +17,8 @@ protocol Engine: Sendable {
     func get(_ key: UInt64) async throws -> [UInt8]
     /// Reads all values in key order, and returns their total size.
     func scan() async throws -> Int
+    /// Lists the string keys with a prefix in order, and returns their number.
+    func countKeys(prefix: String) async throws -> Int
     func remove(_ keys: [UInt64]) async throws
     /// Returns the space of removed values to the file system; only ``close()`` may follow.
     func compact() async throws

@@ -1,30 +1,34 @@
 import CLMDB
 import Foundation
 
-/// Integer keys, appended batches and a reused reader; the second tuning turns read-ahead off.
+/// A reused reader, and for numbers integer keys and appended batches; the second tuning turns read-ahead off.
 final class LMDBEngine: BlockingEngine, @unchecked Sendable {
     // `@unchecked`: LMDB serializes writers, and nothing else runs concurrently.
     static let name = "LMDB"
     static let tunings = 2
 
     private let directory: String
+    private let names: Keys
     private var environment: OpaquePointer?
     private var reader: OpaquePointer?
     private var table = MDB_dbi()
 
-    init(directory: String, valueSize: Int, tuning: Int) {
+    init(directory: String, valueSize: Int, keys: Keys, tuning: Int) {
         self.directory = directory
+        names = keys
         check(mdb_env_create(&environment))
         check(mdb_env_set_mapsize(environment, 64 << 30))
         let flags = MDB_NOTLS | (tuning == 0 ? 0 : MDB_NORDAHEAD)
         check(mdb_env_open(environment, directory, UInt32(flags), 0o600))
-        change { check(mdb_dbi_open($0, nil, UInt32(MDB_INTEGERKEY), &table)) }
+        change {
+            check(mdb_dbi_open($0, nil, keys.areStrings ? 0 : UInt32(MDB_INTEGERKEY), &table))
+        }
         check(mdb_txn_begin(environment, nil, UInt32(MDB_RDONLY), &reader))
         mdb_txn_reset(reader)
     }
 
     func write(_ value: [UInt8], at keys: Range<UInt64>) {
-        let flags = keys.count > 1 ? UInt32(MDB_APPEND) : 0
+        let flags = keys.count > 1 && !names.areStrings ? UInt32(MDB_APPEND) : 0
         value.withUnsafeBytes { bytes in
             var data = MDB_val(mv_size: bytes.count, mv_data: .init(mutating: bytes.baseAddress))
             change { transaction in
@@ -59,6 +63,26 @@ final class LMDBEngine: BlockingEngine, @unchecked Sendable {
         return total
     }
 
+    func countKeys(prefix: String) -> Int {
+        check(mdb_txn_renew(reader))
+        defer { mdb_txn_reset(reader) }
+        var cursor: OpaquePointer?
+        check(mdb_cursor_open(reader, table, &cursor))
+        defer { mdb_cursor_close(cursor) }
+        var count = 0
+        _ = with(prefix) { key in
+            while mdb_cursor_get(cursor, &key, nil, count == 0 ? MDB_SET_RANGE : MDB_NEXT) == 0,
+                case let name = Array(
+                    UnsafeRawBufferPointer(start: key.mv_data, count: key.mv_size)),
+                name.starts(with: prefix.utf8)
+            {
+                count += consume(name).signum()
+            }
+            return 0
+        }
+        return count
+    }
+
     func remove(_ keys: [UInt64]) {
         change { transaction in
             for key in keys { check(with(key) { mdb_del(transaction, table, &$0, nil) }) }
@@ -88,9 +112,18 @@ final class LMDBEngine: BlockingEngine, @unchecked Sendable {
     }
 
     private func with(_ key: UInt64, _ body: (inout MDB_val) -> Int32) -> Int32 {
+        guard !names.areStrings else { return with(names.text(key), body) }
         var key = key
         return withUnsafeMutableBytes(of: &key) {
             var name = MDB_val(mv_size: $0.count, mv_data: $0.baseAddress)
+            return body(&name)
+        }
+    }
+
+    private func with(_ key: String, _ body: (inout MDB_val) -> Int32) -> Int32 {
+        var key = key
+        return key.withUTF8 {
+            var name = MDB_val(mv_size: $0.count, mv_data: .init(mutating: $0.baseAddress))
             return body(&name)
         }
     }

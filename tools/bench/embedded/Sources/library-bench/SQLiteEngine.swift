@@ -9,9 +9,11 @@ final class SQLiteEngine: BlockingEngine, @unchecked Sendable {
 
     private let writing = NSLock()
     private var database: OpaquePointer?
-    private var insert, select: OpaquePointer?
+    private let names: Keys
+    private var insert, select, range: OpaquePointer?
 
-    init(directory: String, valueSize: Int, tuning: Int) {
+    init(directory: String, valueSize: Int, keys: Keys, tuning: Int) {
+        names = keys
         check(sqlite3_open(directory + "/values.db", &database))
         run(
             """
@@ -22,10 +24,11 @@ final class SQLiteEngine: BlockingEngine, @unchecked Sendable {
             pragma secure_delete = off;
             pragma cache_size = -65536;
             pragma mmap_size = \(tuning == 0 ? 0 : 1 << 30);
-            create table if not exists blobs (key integer primary key, value blob);
+            create table if not exists blobs (key \(keys.areStrings ? "text" : "integer") primary key, value blob);
             """)
         insert = prepare("insert into blobs values (?, ?)")
         select = prepare("select value from blobs where key = ?")
+        range = prepare("select key from blobs where key >= ?1 and key < ?1 || '~' order by key")
     }
 
     func write(_ value: [UInt8], at keys: Range<UInt64>) {
@@ -34,7 +37,7 @@ final class SQLiteEngine: BlockingEngine, @unchecked Sendable {
         if keys.count > 1 { run("begin") }
         value.withUnsafeBytes { bytes in
             for key in keys {
-                sqlite3_bind_int64(insert, 1, Int64(key))
+                bind(key, to: insert)
                 sqlite3_bind_blob(insert, 2, bytes.baseAddress, Int32(bytes.count), nil)
                 check(sqlite3_step(insert), is: SQLITE_DONE)
                 sqlite3_reset(insert)
@@ -45,7 +48,7 @@ final class SQLiteEngine: BlockingEngine, @unchecked Sendable {
 
     func get(_ key: UInt64) -> [UInt8] {
         defer { sqlite3_reset(select) }
-        sqlite3_bind_int64(select, 1, Int64(key))
+        bind(key, to: select)
         return sqlite3_step(select) == SQLITE_ROW ? blob(of: select) : []
     }
 
@@ -58,7 +61,23 @@ final class SQLiteEngine: BlockingEngine, @unchecked Sendable {
     }
 
     func remove(_ keys: [UInt64]) {
-        run("delete from blobs where key in (\(keys.map(String.init).joined(separator: ",")))")
+        let delete = prepare("delete from blobs where key = ?")
+        defer { sqlite3_finalize(delete) }
+        run("begin")
+        for key in keys {
+            bind(key, to: delete)
+            check(sqlite3_step(delete), is: SQLITE_DONE)
+            sqlite3_reset(delete)
+        }
+        run("commit")
+    }
+
+    func countKeys(prefix: String) -> Int {
+        defer { sqlite3_reset(range) }
+        bind(prefix, to: range)
+        var count = 0
+        while sqlite3_step(range) == SQLITE_ROW { count += consume(blob(of: range)).signum() }
+        return count
     }
 
     func compact() { run("vacuum") }
@@ -66,7 +85,18 @@ final class SQLiteEngine: BlockingEngine, @unchecked Sendable {
     func close() {
         sqlite3_finalize(insert)
         sqlite3_finalize(select)
+        sqlite3_finalize(range)
         check(sqlite3_close(database))
+    }
+
+    private func bind(_ key: UInt64, to statement: OpaquePointer?) {
+        guard !names.areStrings else { return bind(names.text(key), to: statement) }
+        sqlite3_bind_int64(statement, 1, Int64(key))
+    }
+
+    private func bind(_ text: String, to statement: OpaquePointer?) {
+        let copiesText = unsafeBitCast(-1, to: sqlite3_destructor_type.self)
+        sqlite3_bind_text(statement, 1, text, -1, copiesText)
     }
 
     private func blob(of statement: OpaquePointer?) -> [UInt8] {

@@ -10,12 +10,14 @@ enum Row: String, CaseIterable {
     case cachedGets = "Cached gets per second"
     case coldGets = "Cold gets per second"
     case scan = "Scanned values per second"
+    case prefixScan = "Listing the 200 keys of a prefix, ms"
+    case memory = "Memory after writing, MB"
     case reopening = "Reopening after a kill, ms"
     case spaceAfterDeletes = "Space per live byte after deletes"
     case spaceAfterCompaction = "The same after compaction"
 
     var prefersLess: Bool {
-        [.reopening, .spaceAfterDeletes, .spaceAfterCompaction].contains(self)
+        [.prefixScan, .memory, .reopening, .spaceAfterDeletes, .spaceAfterCompaction].contains(self)
     }
 }
 
@@ -27,6 +29,8 @@ struct Workload {
         Workload(name: "100 KB", size: 100_000, count: 1200, batch: 100),
         Workload(name: "4 MB", size: 4_000_000, count: 32, batch: 4),
     ]
+    /// This one runs only on request.
+    static let million = Workload(name: "64 B, a million", size: 64, count: 1_000_000, batch: 1000)
 
     let name: String
     let size: Int
@@ -58,6 +62,7 @@ struct Trial {
 
     let kind: any Engine.Type
     let workload: Workload
+    let keys: Keys
     let directory: String
     /// How long a row of repeated calls is measured.
     let duration: Duration
@@ -74,9 +79,11 @@ struct Trial {
             return rate(workload.count, since: start)
         }
         for tuning in 0..<kind.tunings {
-            figures.merge(try await measureReads(value, tuning: tuning), uniquingKeysWith: max)
+            for (row, figure) in try await measureReads(value, tuning: tuning) {
+                figures[row] = (row.prefersLess ? min : max)(figures[row] ?? figure, figure)
+            }
         }
-        figures[.reopening] = try await measureReopening(value)
+        figures.merge(try await measureReopening(value)) { $1 }
         let keys = 1..<workload.keysBeforeKill.upperBound
         let removed = keys.filter { $0.isMultiple(of: 2) }
         let liveBytes = Double((keys.count - removed.count) * workload.size)
@@ -127,28 +134,45 @@ struct Trial {
             require(try await engine.get(keys[0]) == value, "\(kind.name) returned other bytes")
             figures[.cachedGets] = try await repeating { try await get(keys[...], from: engine) }
             figures[.scan] = try await repeating { try await scan(engine) }
+            guard self.keys.areStrings, workload.count >= Keys.perPrefix else { return figures }
+            let prefixes = self.keys.prefixes.shuffled()
+            let listings = try await repeating {
+                var listed = 0
+                for prefix in prefixes { listed += try await engine.countKeys(prefix: prefix) }
+                require(listed == keys.count, "\(kind.name) listed \(listed) keys")
+                return UInt64(prefixes.count)
+            }
+            figures[.prefixScan] = 1000 / listings
             return figures
         }
     }
 
-    /// Returns the milliseconds until the last value that a killed process wrote has been read.
-    private func measureReopening(_ value: [UInt8]) async throws -> Double {
-        let child = Process()
+    /// Returns the milliseconds until the last value that a killed process wrote has been read,
+    /// and that process's memory.
+    private func measureReopening(_ value: [UInt8]) async throws -> [Row: Double] {
+        let (child, output) = (Process(), Pipe())
+        child.standardOutput = output
         child.executableURL = URL(filePath: "/proc/self/exe").resolvingSymlinksInPath()
         child.arguments = [
             directory, "--killed", "--engines=\(kind.name)", "--sizes=\(workload.size)",
+            "--keys=\(keys.areStrings ? "strings" : "numbers")",
         ]
         await withCheckedContinuation { (waiter: CheckedContinuation<Void, Never>) in
             child.terminationHandler = { _ in waiter.resume() }
             require((try? child.run()) != nil, "the writer cannot be started")
         }
         require(child.terminationStatus == SIGKILL, "the writer ended before its kill")
+        let kilobytes = Double(
+            String(
+                decoding: output.fileHandleForReading.availableData.filter {
+                    (48...57).contains($0)
+                }, as: UTF8.self))
         let start = ContinuousClock.now
         return try await using { engine in
             let last = try await engine.get(workload.keysBeforeKill.upperBound - 1)
             let time = (.now - start) / .milliseconds(1)
             require(last == value, "\(kind.name) lost an acknowledged value")
-            return time
+            return [.reopening: time, .memory: (kilobytes ?? 0) / 1000]
         }
     }
 
@@ -156,6 +180,9 @@ struct Trial {
     func writeAndDie() async throws {
         try await using { engine in
             try await workload.load(workload.makeValue(), at: workload.keysBeforeKill, into: engine)
+            let status = try String(contentsOfFile: "/proc/self/status", encoding: .utf8)
+            let line = status.split(separator: "\n").first { $0.hasPrefix("RssAnon") } ?? ""
+            FileHandle.standardOutput.write(Data(line.utf8))
             kill(getpid(), SIGKILL)
         }
     }
@@ -163,7 +190,7 @@ struct Trial {
     private func using<R>(tuning: Int = 0, _ body: (any Engine) async throws -> R) async throws -> R
     {
         let engine = try await kind.init(
-            directory: directory, valueSize: workload.size, tuning: tuning)
+            directory: directory, valueSize: workload.size, keys: keys, tuning: tuning)
         let result = try await body(engine)
         await engine.close()
         return result

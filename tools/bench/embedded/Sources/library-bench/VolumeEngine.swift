@@ -1,14 +1,14 @@
 import Needles
 
 /// One volume with the default settings; the second tuning maps the file, as SQLite's does.
-struct NeedlesEngine: Engine {
-    static let name = "Needles"
+struct VolumeEngine: Engine {
+    static let name = "Volume"
     static let tunings = 2
 
     private let store: VolumeStore
     private let volume: Volume
 
-    init(directory: String, valueSize: Int, tuning: Int) async throws {
+    init(directory: String, valueSize: Int, keys: Keys, tuning: Int) async throws {
         var configuration = StoreConfiguration(directories: [.init(path: directory, maxVolumes: 1)])
         configuration.openWaitSeconds = 3600
         configuration.mapsDataFiles = tuning == 1
@@ -44,6 +44,8 @@ struct NeedlesEngine: Engine {
         try await volume.forEachValue { _, value in total += value.byteCount }
         return total
     }
+
+    func countKeys(prefix: String) -> Int { preconditionFailure("a volume has no string keys") }
 
     func remove(_ keys: [UInt64]) async throws {
         var batch = Volume.Batch()
