@@ -13,8 +13,9 @@ enum BlobRecord {
     static let largestValue = Int(Record.largestSize) - Record.longestFields - 4
 
     private static let escape: UInt8 = 1
-    /// The first byte of the pairs, which says whether the data is only a placeholder.
-    private static let (filled, empty) = (UInt8(ascii: "v"), UInt8(ascii: "e"))
+    /// The first byte of the pairs, which says whether the data is the value or only a filler.
+    private static let filled = UInt8(ascii: "v")
+    private static let empty = UInt8(ascii: "e")
 
     static func cookie(of key: [UInt8]) -> UInt32 { unsafe CRC32C.checksum(key.span.bytes) }
 
@@ -91,7 +92,7 @@ enum BlobRecord {
         return !key.isEmpty && cookie(of: key) == stored ? key : nil
     }
 
-    /// Returns a needle as its put has given it, without the key and the placeholder.
+    /// Returns a needle as its put has given it, without the key and the filler.
     static func value(in needle: StoredNeedle) -> StoredNeedle {
         var fields = RecordFields(of: needle)
         let attributes = needle.pairs?.readableBytesView.drop { $0 != 0 }.dropFirst()

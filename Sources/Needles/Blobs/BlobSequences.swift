@@ -52,7 +52,9 @@ extension BlobStore {
                 while page.isEmpty, let selection = rest.take() {
                     if Task.isCancelled { throw .cancelled }
                     let found = try await store.items(selection, limit: limit)
-                    (page, rest, limit) = (found.items[...], found.rest, Swift.min(1024, limit * 4))
+                    page = found.items[...]
+                    rest = found.rest
+                    limit = Swift.min(1024, limit * 4)
                 }
                 return page.popFirst()
             }

@@ -187,7 +187,8 @@ public final class BlobStore: Sendable {
 
     /// Returns the verified value of a key, or `nil` if there is none.
     public func value(forKey key: some BlobKey) async throws(BlobError) -> [UInt8]? {
-        let (key, volume) = (key.keyBytes, volume)
+        let key = key.keyBytes
+        let volume = volume
         return try await read(key) { row in
             let found = BareReader(volume: volume, decompressing: false)
                 .read(row.id, cookie: BlobRecord.cookie(of: key), mayBlock: false)
@@ -230,7 +231,8 @@ public final class BlobStore: Sendable {
 
     /// Opens a value for reading its metadata, pieces or ranges, or returns `nil` if there is none.
     public func reader(forKey key: some BlobKey) async throws(BlobError) -> Reader? {
-        let (key, volume) = (key.keyBytes, volume)
+        let key = key.keyBytes
+        let volume = volume
         let cookie = BlobRecord.cookie(of: key)
         let needle = try await read(key) { row -> StoredNeedle? in
             guard
@@ -325,9 +327,8 @@ public final class BlobStore: Sendable {
 
     /// Returns the number of live values, which takes a scan of the keys only if some can expire.
     public func count() async throws(BlobError) -> Int {
-        let (mayExpire, view) = (
-            volume.state.withLock { !$0.counts.ages.expiring.isEmpty }, try? blobs.keys.view()
-        )
+        let mayExpire = volume.state.withLock { !$0.counts.ages.expiring.isEmpty }
+        let view = try? blobs.keys.view()
         if !mayExpire, volume.firstUncountedKey == nil, view?.hasLostKeys == false {
             return volume.info.valueCount
         }

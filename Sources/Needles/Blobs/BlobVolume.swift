@@ -32,6 +32,11 @@ final class BlobVolume: Sendable {
             return try Volume.open(paths: paths, environment: environment, diskID: 0, diskType: "")
                 .0
         }
+        guard !environment.disk.exists(paths.unfinishedBlobCopy) else {
+            throw .invalid(
+                "\(paths.directory) is a copy that was never finished: empty it, and use another copy"
+            )
+        }
         guard !paths.hasLostDataFile(environment.disk) else {
             throw .invalid(
                 "\(paths.data) is missing, although the store's other files exist: restore it, or "
@@ -66,7 +71,10 @@ final class BlobVolume: Sendable {
                 } else {
                     // A compaction has dropped an expired value, and the clock was set back since.
                     if row.lifetime != nil, try keys.view().index === view.index { return nil }
-                    throw .index(volume.id, "a key has no record")
+                    // Either index may be wrong, and the keys are rebuilt from the other.
+                    let reason = "a key has no record"
+                    if try keys.view().index === view.index { try volume.repairIndex(reason) }
+                    throw .index(volume.id, reason)
                 }
             }
             return nil
@@ -80,7 +88,8 @@ final class BlobVolume: Sendable {
     {
         guard let part = selection else { return [] }
         var items: [BlobStore.Item] = []
-        var (count, last) = (0, [UInt8]())
+        var count = 0
+        var last: [UInt8] = []
         try keys.scan(
             view, from: part.isReversed ? part.end : part.first, isReversed: part.isReversed
         ) { key, row in
@@ -91,7 +100,8 @@ final class BlobVolume: Sendable {
             if !volume.hasExpired(row.lifetime) {
                 items.append(.init(keyBytes: key, size: row.size))
             }
-            (count, last) = (count + 1, key)
+            count += 1
+            last = key
             return count < limit
         }
         if count < limit {
@@ -140,23 +150,34 @@ final class BlobVolume: Sendable {
         let (data, end, time) = volume.state.withLock {
             ($0.generation.data, $0.end, $0.counts.lastAppend)
         }
-        defer { try? files.remove(target.incoming) }
         let file = try disk { () throws(DiskError) in
-            try files.createDataFile(target.incoming, .create)
+            try files.createDataFile(target.unfinishedBlobCopy, .create)
         }
+        defer { try? files.remove(target.unfinishedBlobCopy) }
+        // Like a compaction's file, the copy has a revision and no valid mark before its seal, so that
+        // a lost end shows. The marks are void because a first record moves them from their offsets.
+        var superBlock = data.superBlock
+        superBlock.revision = max(1, superBlock.revision)
+        let copy = DataFile(volume: volume.id, file: file, superBlock: superBlock)
+        let first = superBlock.firstRecord
+        let shift = try copy.appendDelete(
+            of: HistoryMark.key, cookie: 0, at: first, time: HistoryMark.time(after: 0)
+        ).length
         let piece: UInt64 = 32 << 20
-        for start in stride(from: 0, to: end, by: Int(piece)) {
+        for start in stride(from: first, to: end, by: Int(piece)) {
             if isCancelled() { throw .cancelled }
             try disk { () throws(DiskError) in
-                try file.copy(from: data, at: start, to: start, length: min(piece, end - start))
+                try file.copy(
+                    from: data, at: start, to: start + shift, length: min(piece, end - start))
             }
         }
-        _ = try DataFile(volume: volume.id, file: file, superBlock: data.superBlock).appendDelete(
-            of: HistoryMark.key, cookie: CommitMark.seal.cookie(at: end), at: end,
+        _ = try copy.appendDelete(
+            of: HistoryMark.key, cookie: CommitMark.seal.cookie(at: end + shift), at: end + shift,
             time: HistoryMark.time(after: time))
         try disk { () throws(DiskError) in
+            try unsafe file.write(superBlock.bytes.span.bytes, at: 0)
             try file.sync()
-            try files.rename(target.incoming, to: target.data)
+            try files.rename(target.unfinishedBlobCopy, to: target.data)
             try files.syncDirectory(directory)
         }
     }

@@ -26,14 +26,20 @@ enum CommitMark: UInt32 {
     }
 
     /// Returns where the commits end that were synced, or that follow those without a torn record.
+    ///
+    /// The result exceeds `length` if a compaction's file or a copy has lost its end.
     static func end(ofCommitsIn data: DataFile, syncedTo known: UInt64, length: UInt64)
         throws(NeedleError) -> UInt64
     {
         let start = max(known, data.superBlock.firstRecord)
-        guard start < length else { return length }
-        // A compaction's copy is synced as a whole, even if damage has taken its seal.
+        // Such a file is synced as a whole, and its first mark is its seal.
         var awaitsSeal = data.superBlock.revision > 0 && start == data.superBlock.firstRecord
-        var (kept, previousMark, lastFault) = (start, start, UInt64(0))
+        guard start < length || awaitsSeal else { return length }
+        var kept = start
+        var previousMark = start
+        var lastFault: UInt64 = 0
+        let markLength = data.length(size: 0)
+        var hasDamagedSeal = false
         var cursor = RecordCursor(
             data, from: start, to: length, unsynced: .init(start: start, isOwn: true, lastAppend: 0)
         )
@@ -41,6 +47,8 @@ enum CommitMark: UInt32 {
             guard case .record(let record) = step, record.metaCRC == .own, record.end <= length
             else {
                 lastFault = offset
+                hasDamagedSeal =
+                    offset + markLength == length && step.indexed?.header.id == HistoryMark.key
                 continue
             }
             guard let mark = of(record) else { continue }
@@ -50,6 +58,7 @@ enum CommitMark: UInt32 {
             }
             previousMark = record.end
         }
-        return awaitsSeal ? length : kept
+        guard awaitsSeal else { return kept }
+        return hasDamagedSeal ? length : (length + 7) / 8 * 8 + markLength
     }
 }

@@ -38,7 +38,8 @@ final class KeyIndex: Sendable {
     }
 
     private static func open(_ volume: Volume, isRebuilt: Bool) throws(NeedleError) -> View {
-        let (path, file) = (volume.paths.orderedIndex, KeyIndexFile(volume: volume))
+        let path = volume.paths.orderedIndex
+        let file = KeyIndexFile(volume: volume)
         if isRebuilt {
             file.remove()
             OrderedIndex.remove(at: path)
@@ -47,7 +48,9 @@ final class KeyIndex: Sendable {
         do throws(NeedleError) {
             return try attempt {
                 let index =
-                    try file.read().flatMap { try OrderedIndex(path: path, $0) }
+                    try file.read().flatMap {
+                        try OrderedIndex(path: path, $0, verifiesPages: true)
+                    }
                     ?? OrderedIndex(path: path)
                 opened = index
                 let rows = BlobRows(of: volume)
@@ -179,7 +182,8 @@ final class KeyIndex: Sendable {
     /// Writes the recent rows to the table if there are `count`, after their records; blocks.
     func store(atLeast count: Int = 0) throws(NeedleError) {
         try storing.withLock { _ throws(NeedleError) in
-            let (view, file) = (try view(), KeyIndexFile(volume: volume))
+            let view = try view()
+            let file = KeyIndexFile(volume: volume)
             guard view.index.recentCount >= count,
                 view.index.stored?.position != view.index.position
             else { return }

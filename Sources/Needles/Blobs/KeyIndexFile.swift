@@ -33,7 +33,9 @@ struct KeyIndexFile {
         guard bytes.readableBytes == 64, let stamp = FileStamp(of: table) else { return nil }
         let checksum = CRC32C.checksum(bytes.readableBytesSpan.extracting(0..<56))
         let numbers = (0..<8).map { _ in bytes.readInteger(as: UInt64.self) ?? 0 }
-        let (offset, time, identity) = (numbers[0], numbers[1], numbers[2])
+        let offset = numbers[0]
+        let time = numbers[1]
+        let identity = numbers[2]
         guard numbers[7] == checksum, endsRecord(offset, appendedAt: time),
             numbers[3..<7].elementsEqual(stamp.numbers)
                 || (identity != 0 && identity == FileIdentity.of(table))

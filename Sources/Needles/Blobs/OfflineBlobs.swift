@@ -44,9 +44,8 @@ package struct OfflineBlobs {
         do throws(NeedleError) {
             let scratch = try ScratchDirectory()
             defer { withExtendedLifetime(scratch) {} }
-            let (inline, disk) = (
-                WorkerPool(name: "inline", count: 0), ReadOnlyDisk(base: PosixDisk())
-            )
+            let inline = WorkerPool(name: "inline", count: 0)
+            let disk = ReadOnlyDisk(base: PosixDisk())
             let environment = VolumeEnvironment(
                 disk: disk, sync: .always, committers: inline, maintainers: inline, logger: .silent,
                 compactionBytesPerSecond: 0,

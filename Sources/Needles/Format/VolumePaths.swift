@@ -35,6 +35,8 @@ struct VolumePaths: Sendable, Equatable {
     var orderedScratch: String { indexBase + ".by-name-scratch" }
     /// How far a ``BlobStore``'s index by name reaches; see ``KeyIndexFile``.
     var orderedPosition: String { indexBase + ".by-name-position" }
+    /// The data file of a ``BlobStore``'s copy until it is complete, which no opening removes.
+    var unfinishedBlobCopy: String { base + ".unfinished" }
     /// The new data file during a compaction.
     var compaction: String { base + ".cpd" }
     /// The suffix of files that are being copied from another server.

@@ -18,10 +18,15 @@ extension NeedleIndex {
     private static let entrySumKey: UInt64 = 1
 
     /// Opens an existing index, and verifies it unless its ctime matches the trust mark.
-    static func openVerified(volume: VolumeID, path: String) throws(NeedleError) -> NeedleIndex {
+    ///
+    /// With `verifiesPages`, its structure is verified in any case.
+    static func openVerified(volume: VolumeID, path: String, verifiesPages: Bool = false)
+        throws(NeedleError) -> NeedleIndex
+    {
         let changed = times(of: path)?.changed
         let isUntouched = changed != nil && changed.map(note) == times(of: path + "-lock")?.modified
-        let index = try NeedleIndex(volume: volume, path: path, verifiesPages: !isUntouched)
+        let index = try NeedleIndex(
+            volume: volume, path: path, verifiesPages: verifiesPages || !isUntouched)
         do throws(NeedleError) {
             if !isUntouched { try index.verifyEntries() }
         } catch {

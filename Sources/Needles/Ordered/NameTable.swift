@@ -28,11 +28,11 @@ struct NameTable: Sendable {
     /// The file as it was found when the table was opened.
     let opened: FileStamp?
 
-    /// Opens or creates a table; the pages of a file that `isKnown` need no check.
-    init(path: String, isKnown: Bool = false) throws(LMDBError) {
+    /// Opens a table, and creates it unless it `isKnown`.
+    init(path: String, isKnown: Bool = false, verifiesPages: Bool = true) throws(LMDBError) {
         var options = Environment.Options()
         options.mapSize = 1 << 26
-        options.verifiesPages = !isKnown
+        options.verifiesPages = verifiesPages
         options.createIfMissing = !isKnown
         environment = try Environment(path: path, options: options)
         opened = FileStamp(of: environment.path)

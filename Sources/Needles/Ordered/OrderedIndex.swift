@@ -62,9 +62,11 @@ package final class OrderedIndex: Sendable {
     package init(path: String) throws(LMDBError) { table = try NameTable(path: path) }
 
     /// Opens an index that was closed, or returns `nil` if its file has changed since.
-    package init?(path: String, _ stored: Stored) throws(LMDBError) {
+    ///
+    /// Only `verifiesPages` finds the damage that a disk has done meanwhile.
+    package init?(path: String, _ stored: Stored, verifiesPages: Bool = false) throws(LMDBError) {
         guard FileStamp(of: path) == stored.stamp else { return nil }
-        table = try NameTable(path: path, isKnown: true)
+        table = try NameTable(path: path, isKnown: true, verifiesPages: verifiesPages)
         guard table.opened == stored.stamp else {
             table.close()
             return nil
@@ -148,7 +150,8 @@ package final class OrderedIndex: Sendable {
         var failure: (any Error)?
         func offer(_ row: Row) {
             guard goesOn, !row.value.isEmpty else { return }
-            do { goesOn = try visit(row) } catch { (goesOn, failure) = (false, error) }
+            goesOn = false
+            do { goesOn = try visit(row) } catch { failure = error }
         }
         try table.scan(from: bound, isReversed: isReversed) { old in
             while goesOn, let row = next {

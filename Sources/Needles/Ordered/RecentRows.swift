@@ -46,11 +46,17 @@ struct RecentRows: Sendable {
         var (run, index) = bound.map(place) ?? (isReversed ? (runs.count, 0) : (0, 0))
         return AnyIterator {
             if isReversed {
-                if index == 0, run > 0 { (run, index) = (run - 1, runs[run - 1].count) }
+                if index == 0, run > 0 {
+                    run -= 1
+                    index = runs[run].count
+                }
                 index -= 1
                 return row(at: (run, index))
             }
-            if run < runs.count, index == runs[run].count { (run, index) = (run + 1, 0) }
+            if run < runs.count, index == runs[run].count {
+                run += 1
+                index = 0
+            }
             defer { index += 1 }
             return row(at: (run, index))
         }

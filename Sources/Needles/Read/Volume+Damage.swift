@@ -209,7 +209,7 @@ extension Volume.State {
     /// Removes overwritten and deleted files from the damage list, and adds those recorded as lost.
     /// - Returns: whether the list changed.
     mutating func updateDamage(
-        after changes: CommitBatch.Changes, lost: [NeedleKey: Recovery.DamagedFile]
+        after changes: StagedChanges, lost: [NeedleKey: Recovery.DamagedFile]
     ) -> Bool {
         if let key = damagedLast?.file.key, changes[key] != nil { damagedLast = nil }
         guard !damage.files.isEmpty || !lost.isEmpty else { return false }

@@ -119,21 +119,30 @@ struct Recovery {
     /// A shorter file is extended with zeros, which the scan then finds as damage.
     private func syncedRange(of data: DataFile, _ length: UInt64) -> (Range<UInt64>, UInt64) {
         guard let range = syncedRanges?.range(of: data, at: paths) else { return (0..<0, length) }
-        guard length < range.upperBound else { return (range, length) }
+        extend(data, from: length, to: range.upperBound)
+        return (range, max(length, range.upperBound))
+    }
+
+    private func extend(_ data: DataFile, from length: UInt64, to end: UInt64) {
         let zero: [UInt8] = [0]
-        try? unsafe data.file.write(zero.span.bytes, at: range.upperBound - 1)
-        return (range, range.upperBound)
+        if length < end { try? unsafe data.file.write(zero.span.bytes, at: end - 1) }
     }
 
     /// Ends the scan of a ``BlobStore`` after its last whole commit, before which nothing is torn.
+    ///
+    /// Returns the range that stands for the file's end, if that is known to be lost.
+    @discardableResult
     private func limitToCommits(
         of data: DataFile, indexedTo watermark: UInt64, _ synced: inout Range<UInt64>,
         _ length: inout UInt64
-    ) throws(NeedleError) {
-        guard paths.holdsBlobs else { return }
-        length = try CommitMark.end(
+    ) throws(NeedleError) -> Range<UInt64>? {
+        guard paths.holdsBlobs else { return nil }
+        let end = try CommitMark.end(
             ofCommitsIn: data, syncedTo: max(watermark, synced.upperBound), length: length)
-        synced = 0..<length
+        extend(data, from: length, to: end)
+        defer { length = end }
+        synced = 0..<end
+        return length < end ? length..<end : nil
     }
 
     private func syncedEnd(of data: DataFile) -> UInt64 {
@@ -209,7 +218,9 @@ struct Recovery {
         _ number: UInt64, _ data: inout DataFile, _ length: UInt64
     ) throws(NeedleError) -> (NeedleIndex, Checkpoint)? {
         do throws(NeedleError) {
-            let index = try NeedleIndex.openVerified(volume: volume, path: paths.index(number))
+            // A blob store has neither a scrub nor a replica to find what a damaged page hides.
+            let index = try NeedleIndex.openVerified(
+                volume: volume, path: paths.index(number), verifiesPages: paths.holdsBlobs)
             guard let checkpoint = try index.checkpoint() else {
                 report.notes.append("index generation \(number) is incomplete")
                 index.close()
@@ -389,9 +400,13 @@ struct Recovery {
             }
             builder = IndexBuilder(index: index, data: data, kind: paths.kind, from: nil)
             if isWritable { UnwrittenPages.rewrite(in: data, from: 0) }
-            try limitToCommits(
+            let lostEnd = try limitToCommits(
                 of: data, indexedTo: outdated?.checkpoint.watermark ?? 0, &synced, &length)
             walk = try walkWholeFile(to: length, synced: synced, into: &builder)
+            // The scan may have taken the added zeros for the rest of a damaged record.
+            if let lostEnd, walk.gaps.last?.upperBound != lostEnd.upperBound {
+                walk.gaps.append(lostEnd)
+            }
             if walk.end == data.baseSize {
                 // A rebase always writes an appendix. Without it, deleted files would come back.
                 walk.gaps.append(walk.end..<walk.end + data.length(size: 0))

@@ -84,7 +84,7 @@ extension CommitBatch {
             into: &buffer)
         count(key, old, offset, data.length(size: size), isDelete: false, now)
         let entry = IndexEntry(offset: offset, size: size)
-        set(key, Staged(entry: entry, cookie: cookie), replacing: old, fingerprint, time: now)
+        set(key, StagedNeedle(entry: entry, cookie: cookie), replacing: old, fingerprint, time: now)
         lost[key] = Recovery.DamagedFile(
             cookie: cookie == Record.replayedCookie ? nil : cookie, offset: offset,
             found: Recovery.DamagedFile.lost)

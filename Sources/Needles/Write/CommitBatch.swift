@@ -31,7 +31,7 @@ struct CommitBatch: ~Copyable {
         static let maximumBytes = 16 << 10
 
         var buffer = ByteBuffer()
-        var staged = Changes()
+        var staged = StagedChanges()
         var pending: [PendingOperation] = []
     }
 
@@ -51,7 +51,7 @@ struct CommitBatch: ~Copyable {
     private var lastRecord: UInt64
     private(set) var counts: Counts
     /// The new index entries, which readers see once the batch is published.
-    private(set) var staged: Changes
+    private(set) var staged: StagedChanges
     /// The accepted operations, which ``finish()`` completes.
     private var pending: [PendingOperation]
     /// The lifetimes of the batch's files that have a TTL, with the offsets of their records.
@@ -239,7 +239,7 @@ struct CommitBatch: ~Copyable {
                 second: clock / 1_000_000_000)
         }
         let entry = IndexEntry(offset: offset, size: size, check: record.check)
-        let needle = Staged(entry: entry, cookie: write.cookie)
+        let needle = StagedNeedle(entry: entry, cookie: write.cookie)
         set(write.key, needle, replacing: old, fingerprint, time: time)
         return size
     }
@@ -264,7 +264,7 @@ struct CommitBatch: ~Copyable {
             count(put.key, nil, offset, length, isDelete: false, record.time)
             counts.ages.add(put.key, nil, bytes: length, appendedAt: record.time)
             let entry = IndexEntry(offset: offset, size: record.size, check: record.check)
-            staged.set(put.key, Staged(entry: entry, cookie: put.cookie))
+            staged.set(put.key, StagedNeedle(entry: entry, cookie: put.cookie))
             return true
         } catch {
             buffer.moveWriterIndex(to: before)
@@ -432,12 +432,12 @@ struct CommitBatch: ~Copyable {
         let entry = IndexEntry(
             offset: live.offset, size: live.size, isDeleted: true, check: live.check)
         // A deleted file has fingerprint 0.
-        set(key, Staged(entry: entry, cookie: cookie), replacing: live, 0, time: now)
+        set(key, StagedNeedle(entry: entry, cookie: cookie), replacing: live, 0, time: now)
     }
 
     /// Stages the new entry of a key, and updates `tally` with its fingerprint.
     mutating func set(
-        _ key: NeedleKey, _ needle: consuming Staged, replacing old: IndexEntry?,
+        _ key: NeedleKey, _ needle: consuming StagedNeedle, replacing old: IndexEntry?,
         _ fingerprint: UInt64, time: UInt64
     ) {
         if tally != nil {

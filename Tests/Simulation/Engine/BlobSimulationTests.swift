@@ -109,6 +109,51 @@ import Testing
         }
     }
 
+    @Test(arguments: [false, true]) func aCopyThatHasLostItsEndGivesErrors(isZeroed: Bool) throws {
+        let original = try smallStore()
+        try original.start().copy(to: "/copy")
+        let whole = original.disk.content("/copy/blobstore.dat") ?? []
+        for length in stride(from: 8, through: whole.count, by: 4) {
+            let bench = try BlobBench()
+            let bytes =
+                whole[..<length] + repeatElement(0, count: isZeroed ? whole.count - length : 0)
+            bench.disk.state.withLock { $0.names[bench.paths.data] = Inode(durable: Array(bytes)) }
+            let failed = errors(in: try bench.start(), "\(length) bytes")
+            #expect(length > whole.count - 32 || failed > 0, "\(length) bytes")
+            #expect(length < whole.count || failed == 0)
+        }
+    }
+
+    @Test func anUnfinishedCopyIsNoEmptyStore() throws {
+        let original = try smallStore()
+        let blobs = try original.start()
+        original.disk.cut(after: 3)
+        #expect(throws: NeedleError.self) { try blobs.copy(to: "/copy") }
+        original.disk.revive()
+        let copy = try BlobBench()
+        copy.disk = original.disk
+        copy.disk.call("/disk", "/original")
+        copy.disk.call("/copy", "/disk")
+        #expect(throws: NeedleError.self) { try copy.start() }
+    }
+
+    @Test func aDamagedPageIsFoundAlthoughTheFileSeemsUnchanged() throws {
+        let bench = try smallStore()
+        let blobs = try bench.start()
+        let stored = try #require(try blobs.keys.view().index.stored)
+        KeyIndexFile(volume: blobs.volume).write(stored, isChanging: true)
+        bench.kill()
+        // A leaf with three rows says at byte 12 where their pointers end, and this drops the last.
+        let path = bench.paths.orderedIndex
+        let bytes = try #require(Files.read(path))
+        let page = try #require(
+            stride(from: 8192, to: bytes.count, by: 4096).first { bytes[$0 + 12] == 22 })
+        let shorter: [UInt8] = [20]
+        try unsafe PosixDisk().open(path, .readWrite).write(
+            shorter.span.bytes, at: UInt64(page + 12))
+        #expect(errors(in: try bench.start(), "a shorter page") == 0)
+    }
+
     @Test func aLossCanBeAccepted() throws {
         let bench = try smallStore()
         // The zeros take the removals and the first put of the second commit.

@@ -182,7 +182,7 @@ final class BlobWorld {
     }
 
     private func checkCopy(of blobs: BlobVolume) throws {
-        try bench.disk.remove("/copy/blobstore.incoming")
+        try bench.disk.remove("/copy/blobstore.unfinished")
         try blobs.copy(to: "/copy")
         var losses = SimulatedDisk.Losses()
         let copy = try BlobBench()
